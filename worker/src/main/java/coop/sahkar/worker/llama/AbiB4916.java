@@ -219,9 +219,9 @@ final class AbiB4916 extends LlamaAbi {
     }
 
     @Override
-    void copy(MemorySegment context, int from, int to, int end) {
+    void copy(MemorySegment context, int from, int to, int first, int end) {
         try {
-            copy.invokeExact(context, from, to, 0, end);
+            copy.invokeExact(context, from, to, first, end);
         } catch (Throwable t) {
             throw Symbols.broken(t);
         }

@@ -26,6 +26,7 @@ final class AbiVersioned extends LlamaAbi {
 
     private final MethodHandle isRecurrent;
     private final MethodHandle isHybrid;
+    private final MethodHandle window;
     private final MethodHandle memory;
     private final MethodHandle remove;
     private final MethodHandle copy;
@@ -37,6 +38,7 @@ final class AbiVersioned extends LlamaAbi {
         this.version = version;
         isRecurrent = symbols.of("llama_model_is_recurrent", JAVA_BOOLEAN, ADDRESS);
         isHybrid = symbols.of("llama_model_is_hybrid", JAVA_BOOLEAN, ADDRESS);
+        window = symbols.of("llama_model_n_swa", JAVA_INT, ADDRESS);
         memory = symbols.of("llama_get_memory", ADDRESS, ADDRESS);
         remove =
                 symbols.of(
@@ -89,7 +91,7 @@ final class AbiVersioned extends LlamaAbi {
 
     /**
      * One cache for all sequences, as in b4916: only so may a sequence share a part of another's
-     * positions. The whole window of sliding attention, because only so can it be truncated.
+     * positions. Room for all positions in blocks with a {@link SlidingWindow}, too.
      */
     @Override
     void fillContext(Struct params, ContextWish wish) {
@@ -141,6 +143,15 @@ final class AbiVersioned extends LlamaAbi {
     }
 
     @Override
+    int window(MemorySegment model) {
+        try {
+            return (int) window.invokeExact(model);
+        } catch (Throwable t) {
+            throw Symbols.broken(t);
+        }
+    }
+
+    @Override
     void truncate(MemorySegment context, int sequence, int position) {
         try {
             MemorySegment cache = (MemorySegment) memory.invokeExact(context);
@@ -172,10 +183,10 @@ final class AbiVersioned extends LlamaAbi {
     }
 
     @Override
-    void copy(MemorySegment context, int from, int to, int end) {
+    void copy(MemorySegment context, int from, int to, int first, int end) {
         try {
             MemorySegment cache = (MemorySegment) memory.invokeExact(context);
-            copy.invokeExact(cache, from, to, 0, end);
+            copy.invokeExact(cache, from, to, first, end);
         } catch (Throwable t) {
             throw Symbols.broken(t);
         }

@@ -45,7 +45,7 @@ final class Checkpoints {
             }
             if (here > 0) {
                 int checkpoint = id(sequence, chunk ? CHUNK : ROW);
-                abi.copy(context, sequence, checkpoint, here);
+                abi.copy(context, sequence, checkpoint, 0, here);
                 held[checkpoint] = here;
             }
         }
@@ -62,7 +62,7 @@ final class Checkpoints {
         for (int kind = ROW; kind <= CHUNK; kind++) {
             int checkpoint = id(sequence, kind);
             if (held[checkpoint] > 0 && held[checkpoint] <= position) {
-                abi.copy(context, checkpoint, sequence, held[checkpoint]);
+                abi.copy(context, checkpoint, sequence, 0, held[checkpoint]);
                 return held[checkpoint];
             }
             forget(sequence, kind);

@@ -223,15 +223,22 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         return false;
     }
 
+    /**
+     * Positions behind which llama.cpp lets some keys and values of the model go; 0: it keeps all.
+     */
+    int window(MemorySegment model) {
+        return 0;
+    }
+
     /** Removes the positions of a sequence from {@code position} on. */
     abstract void truncate(MemorySegment context, int sequence, int position);
 
     /**
      * Whether a sequence's state, as {@code llama_state_seq_get_data} writes it, begins as that of
-     * the positions from 0 to {@code positions} does, each once. What comes behind, keys and
-     * values, llama.cpp measures itself when it reads them.
+     * so many positions from {@code first} on does, each once. What comes behind, keys and values,
+     * llama.cpp measures itself when it reads them.
      */
-    final boolean isState(MemorySegment state, int positions) {
+    final boolean isState(MemorySegment state, int first, int positions) {
         int[] head = stateHead();
         long cells = (long) head.length * Integer.BYTES;
         long end = cells + Integer.BYTES + positions * cellBytes();
@@ -245,7 +252,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         }
         BitSet seen = new BitSet(positions);
         for (int i = 0; i < positions; i++) {
-            int position = state.get(COUNT, cells + Integer.BYTES + i * cellBytes());
+            int position = state.get(COUNT, cells + Integer.BYTES + i * cellBytes()) - first;
             if (position < 0 || position >= positions || seen.get(position)) {
                 return false;
             }
@@ -263,8 +270,11 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     /** Bytes that stand for one cell behind that, its position first. */
     abstract long cellBytes();
 
-    /** Makes {@code to} share the first {@code end} positions of {@code from}. */
-    abstract void copy(MemorySegment context, int from, int to, int end);
+    /**
+     * Makes {@code to} share the positions of {@code from} from {@code first} to before {@code
+     * end}.
+     */
+    abstract void copy(MemorySegment context, int from, int to, int first, int end);
 
     /**
      * Whether a result of {@code llama_decode} says that the KV cache has no room for the batch.

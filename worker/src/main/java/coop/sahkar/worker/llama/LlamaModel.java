@@ -183,6 +183,14 @@ public final class LlamaModel implements AutoCloseable {
         return library.abi().isHybrid(handle);
     }
 
+    /**
+     * Positions of its {@link SlidingWindow}. A hybrid's {@link Checkpoints} keep what it needs.
+     */
+    int window() {
+        int positions = hybrid() ? 0 : library.abi().window(handle);
+        return positions > 0 ? positions : SlidingWindow.NONE;
+    }
+
     LlamaLibrary library() {
         return library;
     }

@@ -6,7 +6,7 @@ import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 
-/** A sequence's state as llama.cpp writes it. Nothing but the stage that made it can read it. */
+/** One of the {@link SavedSequences}. Nothing but the stage that made it can read it. */
 final class LlamaParkedKv implements ParkedKv {
     private static final int ALIGNMENT = 64;
 

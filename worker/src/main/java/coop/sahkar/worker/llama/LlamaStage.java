@@ -46,6 +46,8 @@ public final class LlamaStage implements Stage {
     private final LateInput late;
     private final Entry entry;
     private final HiddenTap tap;
+    private final SlidingWindow window;
+    private final SavedSequences saved;
     private final @Nullable Candidates candidates;
 
     /** Only of a hybrid model. */
@@ -81,6 +83,8 @@ public final class LlamaStage implements Stage {
                 model.hybrid()
                         ? new Checkpoints(library.abi(), context, options.maxSequences())
                         : null;
+        window = new SlidingWindow(library.abi(), context, model.window(), options.maxSequences());
+        saved = new SavedSequences(library, context, window);
         shape =
                 new StageShape(
                         span,
@@ -109,20 +113,23 @@ public final class LlamaStage implements Stage {
                     "%s holds %d blocks, not the blocks %s of %d"
                             .formatted(model.file(), model.blocks(), span, blockCount));
         }
-        if (sequences(model, options) > model.library().maxSequences()) {
+        int twins = model.window() == SlidingWindow.NONE ? 0 : options.maxSequences();
+        int sequences = sequences(model, options) + twins;
+        if (sequences > model.library().maxSequences()) {
             throw new StageException(
                     "llama.cpp %s tells at most %d sequences apart, not %d"
                             .formatted(
                                     model.library().release(),
                                     model.library().maxSequences(),
-                                    sequences(model, options)));
+                                    sequences));
         }
         return new LlamaStage(model, span, blockCount, options);
     }
 
     private static int sequences(LlamaModel model, StageOptions options) {
         int served = options.maxSequences();
-        return model.hybrid() ? Checkpoints.sequences(served) : served;
+        int scratch = model.window() == SlidingWindow.NONE ? 0 : 1;
+        return model.hybrid() ? Checkpoints.sequences(served) : served + scratch;
     }
 
     private MemorySegment openContext(LlamaModel model, StageOptions options, boolean hiddenStates)
@@ -174,8 +181,13 @@ public final class LlamaStage implements Stage {
             throw failure(code, rows.count());
         }
         for (int row = 0; row < rows.count(); row++) {
-            lengths[rows.sequence[row]]++;
+            grow(rows.sequence[row], 1);
         }
+    }
+
+    private void grow(int sequence, int positions) {
+        window.grown(sequence, lengths[sequence], lengths[sequence] + positions);
+        lengths[sequence] += positions;
     }
 
     @Override
@@ -214,7 +226,7 @@ public final class LlamaStage implements Stage {
             }
             return false;
         }
-        lengths[sequence]++;
+        grow(sequence, 1);
         if (tap.failure() != null) {
             throw new IllegalStateException("what a batch made went nowhere", tap.failure());
         }
@@ -344,7 +356,7 @@ public final class LlamaStage implements Stage {
     private void cut(int sequence, int position) {
         lengths[sequence] = position;
         if (checkpoints == null) {
-            library.abi().truncate(context, sequence, position);
+            window.truncate(sequence, position);
         } else {
             lengths[sequence] = checkpoints.back(sequence, position);
         }
@@ -364,8 +376,8 @@ public final class LlamaStage implements Stage {
             return false;
         }
         if (end > 0) {
-            library.abi().copy(context, from, to, end);
-            lengths[to] = end;
+            library.abi().copy(context, from, to, 0, end);
+            grow(to, end);
         }
         return true;
     }
@@ -378,16 +390,15 @@ public final class LlamaStage implements Stage {
         if (lengths[sequence] == 0 || checkpoints != null) {
             return null;
         }
-        long bytes = library.contexts().stateBytes(context, sequence);
+        long bytes = saved.bytes(sequence, lengths[sequence]);
         if (bytes <= 0 || bytes > mostBytes) {
             return null;
         }
         LlamaParkedKv parked = new LlamaParkedKv(this, lengths[sequence], bytes);
-        if (library.contexts().readState(context, parked.state(), sequence) != bytes) {
+        if (!saved.save(sequence, lengths[sequence], parked.state())) {
             parked.close();
             return null;
         }
-        library.abi().forgetSequence(parked.state());
         truncate(sequence, 0);
         return parked;
     }
@@ -404,7 +415,6 @@ public final class LlamaStage implements Stage {
         }
         if (!restored(parked, sequence)
                 && !(library.abi().compact(context) && restored(parked, sequence))) {
-            library.abi().truncate(context, sequence, 0);
             return false;
         }
         lengths[sequence] = parked.positions();
@@ -430,7 +440,7 @@ public final class LlamaStage implements Stage {
             MemorySegment.copy(from, 0, adopted.state(), at, from.byteSize());
             at += from.byteSize();
         }
-        if (library.abi().isState(adopted.state(), positions)) {
+        if (saved.isSaved(adopted.state(), positions)) {
             return adopted;
         }
         adopted.close();
@@ -438,7 +448,7 @@ public final class LlamaStage implements Stage {
     }
 
     private boolean restored(LlamaParkedKv parked, int sequence) {
-        return library.contexts().writeState(context, parked.state(), sequence) == parked.bytes();
+        return saved.restore(parked.state(), parked.positions(), sequence);
     }
 
     @Override

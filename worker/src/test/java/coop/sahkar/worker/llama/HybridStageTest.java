@@ -1,5 +1,7 @@
 package coop.sahkar.worker.llama;
 
+import static coop.sahkar.worker.llama.TestModels.feed;
+import static coop.sahkar.worker.llama.TestModels.token;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 import static org.assertj.core.api.Assumptions.assumeThat;
@@ -128,20 +130,5 @@ class HybridStageTest {
 
     private static void assertSame(float[] logits, float[] right) {
         assertThat(logits).containsExactly(right, within(1e-2f));
-    }
-
-    /** Appends positions in one batch and answers the last one's logits. */
-    private static float[] feed(LlamaStage stage, Rows rows, int sequence, int from, int end)
-            throws StageException {
-        rows.clear();
-        for (int at = from; at < end; at++) {
-            rows.add(token(at), at, sequence, at == end - 1);
-        }
-        stage.compute(rows);
-        return stage.logits(rows.count() - 1).toArray(ValueLayout.JAVA_FLOAT);
-    }
-
-    private static int token(int position) {
-        return 20 + position * 7919 % 400;
     }
 }

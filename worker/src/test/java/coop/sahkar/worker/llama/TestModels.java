@@ -1,7 +1,9 @@
 package coop.sahkar.worker.llama;
 
+import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.StageException;
+import java.lang.foreign.ValueLayout;
 import java.net.URISyntaxException;
 import java.net.URL;
 import java.nio.file.Files;
@@ -93,6 +95,22 @@ final class TestModels {
 
     static StageOptions options(int kvCells, int maxSequences, int maxRows) {
         return new StageOptions(1, kvCells, maxSequences, maxRows, StageOptions.KvType.F32);
+    }
+
+    /** Appends positions of a made-up text in one batch, and answers the last one's logits. */
+    static float[] feed(LlamaStage stage, Rows rows, int sequence, int from, int end)
+            throws StageException {
+        rows.clear();
+        for (int at = from; at < end; at++) {
+            rows.add(token(at), at, sequence, at == end - 1);
+        }
+        stage.compute(rows);
+        return stage.logits(rows.count() - 1).toArray(ValueLayout.JAVA_FLOAT);
+    }
+
+    /** What stands at a position of that text. */
+    static int token(int position) {
+        return 20 + position * 7919 % 400;
     }
 
     static Sampling greedy() {

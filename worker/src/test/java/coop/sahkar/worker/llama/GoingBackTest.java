@@ -1,0 +1,130 @@
+package coop.sahkar.worker.llama;
+
+import static coop.sahkar.worker.llama.TestModels.feed;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.within;
+import static org.assertj.core.api.Assumptions.assumeThat;
+
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.worker.engine.ParkedKv;
+import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.worker.gguf.synthetic.RandomModel;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Objects;
+import java.util.Random;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+/**
+ * What drafts, repairs and cached chats ask of a stage: sequences go back, share a beginning, leave
+ * the cache and return. Texts here are four times as long as a window of sliding attention.
+ */
+class GoingBackTest {
+    private static final int MOST = 64;
+
+    /** Together they fill a cache of llama.cpp's smallest size: no cell may be kept too long. */
+    private static final int SEQUENCES = 4;
+
+    private static final int STEPS = Boolean.getBoolean("sahkar.campaign") ? 400 : 16;
+
+    @TempDir private Path folder;
+
+    @BeforeEach
+    void wantsACurrentRelease() {
+        assumeThat(TestModels.usual().release()).isNotEqualTo(LlamaRelease.B4916.title());
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void sequencesHoldWhatTheySayTheyHold(Architecture architecture) throws Exception {
+        Random random = new Random(architecture.id().hashCode());
+        try (Arena arena = Arena.ofConfined();
+                LlamaModel model = load(architecture);
+                LlamaStage stage = open(model)) {
+            Rows rows = new Rows(arena, MOST, model.width());
+            float[] right = feed(stage, rows, 0, 0, MOST);
+            for (int sequence = 1; sequence < SEQUENCES; sequence++) {
+                feed(stage, rows, sequence, 0, MOST);
+            }
+            for (int step = 0; step < STEPS; step++) {
+                int one = random.nextInt(SEQUENCES);
+                int wanted = MOST - 1 - random.nextInt(MOST / 2);
+                int held =
+                        switch (step % 4) {
+                            case 0 -> stage.truncate(one, wanted);
+                            case 1 -> shared(stage, one, wanted);
+                            default ->
+                                    parked(
+                                            stage,
+                                            one,
+                                            wanted,
+                                            random.nextBoolean() && movesKv(architecture));
+                        };
+                assertThat(held).isBetween(stage.recurrent() ? 0 : wanted, wanted);
+                assertThat(feed(stage, rows, one, held, MOST))
+                        .as("step %d, from position %d", step, held)
+                        .containsExactly(right, within(0.02f));
+            }
+        }
+    }
+
+    @Test
+    void windowsFromElsewhereAreTakenOnlyIfAllAreThere() throws Exception {
+        try (Arena arena = Arena.ofConfined();
+                LlamaModel model = load(Architecture.GPT_OSS);
+                LlamaStage stage = open(model)) {
+            feed(stage, new Rows(arena, MOST, model.width()), 0, 0, 40);
+            try (ParkedKv kv = Objects.requireNonNull(stage.park(0, Long.MAX_VALUE))) {
+                ByteBuffer all = kv.piece(0, (int) kv.bytes());
+                for (int positions : new int[] {16, 32, 39, 41, 64}) {
+                    assertThat(stage.adopt(positions, List.of(all))).isNull();
+                }
+                assertThat(stage.adopt(40, List.of(all.slice(0, all.limit() - 1)))).isNull();
+                assertThat(stage.adopt(40, List.of(all.slice(8, all.limit() - 8)))).isNull();
+                assertThat(stage.adopt(40, List.of(all, all))).isNull();
+            }
+        }
+    }
+
+    /** Cells of a model that sees pictures say more than another stage can check. */
+    private static boolean movesKv(Architecture architecture) {
+        return !architecture.id().startsWith("qwen3vl");
+    }
+
+    private static int shared(LlamaStage stage, int sequence, int wanted) {
+        stage.truncate(sequence, 0);
+        return stage.copyPrefix((sequence + 1) % SEQUENCES, sequence, wanted) ? wanted : 0;
+    }
+
+    private static int parked(LlamaStage stage, int sequence, int wanted, boolean overALink) {
+        if (!stage.recurrent()) {
+            try (ParkedKv kv = Objects.requireNonNull(stage.park(sequence, Long.MAX_VALUE));
+                    ParkedKv sent = stage.adopt(MOST, List.of(kv.piece(0, (int) kv.bytes())))) {
+                assertThat(stage.unpark(overALink ? Objects.requireNonNull(sent) : kv, sequence))
+                        .isTrue();
+            }
+        }
+        return stage.truncate(sequence, wanted);
+    }
+
+    private LlamaModel load(Architecture architecture) throws IOException, StageException {
+        Path file = folder.resolve("model.gguf");
+        RandomModel.small(architecture, TensorType.F32, 1).write(file, Progress.NONE);
+        return LlamaModel.load(TestModels.usual(), file, 0);
+    }
+
+    private static LlamaStage open(LlamaModel model) throws StageException {
+        return model.openWhole(TestModels.options(SEQUENCES * MOST, SEQUENCES, MOST));
+    }
+}
