@@ -83,7 +83,7 @@ public record ModelSizes(
                         .mapToInt(tensor -> Math.toIntExact(tensor.shape().getLast()))
                         .findFirst()
                         .orElse(0);
-        int heads = attentionHeads(model.metadata(), shape.architecture().id());
+        int heads = attentionHeads(model.metadata(), shape.id());
         return of(shape, bytes, ShardBuffers.of(shape.width(), vocabulary, heads));
     }
 

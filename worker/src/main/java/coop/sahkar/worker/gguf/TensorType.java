@@ -43,7 +43,8 @@ public enum TensorType {
     TQ2_0(35, 256, 66),
     MXFP4(39, 32, 17),
     NVFP4(40, 64, 36),
-    Q1_0(41, 128, 18);
+    Q1_0(41, 128, 18),
+    Q2_0(42, 64, 18);
 
     private static final List<TensorType> ALL = List.of(values());
 
@@ -84,7 +85,7 @@ public enum TensorType {
     /** The first llama.cpp known here that computes with it. */
     public LlamaRelease oldestRelease() {
         return switch (this) {
-            case MXFP4, NVFP4, Q1_0 -> LlamaRelease.V0_5;
+            case MXFP4, NVFP4, Q1_0, Q2_0 -> LlamaRelease.V0_5;
             case F32,
                     F16,
                     Q4_0,
