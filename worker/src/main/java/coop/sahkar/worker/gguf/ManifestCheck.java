@@ -235,7 +235,10 @@ public final class ManifestCheck {
         refuseUnless("width", manifest.width(), shape.width());
         refuseUnless("vocabulary", manifest.vocabulary(), vocabulary);
         refuseUnless("contextLength", manifest.contextLength(), shape.contextLength());
-        refuseUnless("grain", manifest.grain(), shape.grain());
+        // What was published before it could be cut still runs whole.
+        if (manifest.grain() != shape.blockCount()) {
+            refuseUnless("grain", manifest.grain(), shape.grain());
+        }
         refuseUnless(
                 "quantization",
                 manifest.quantization(),

@@ -39,11 +39,6 @@ record ModelShape(
 
     private static final int EXAONE4_32B_BLOCKS = 64;
 
-    /** Here llama.cpp scales the attention by another number. */
-    private static final int GEMMA2_27B_BLOCKS = 46;
-
-    private static final int GEMMA3_27B_BLOCKS = 62;
-
     /** Of one with a window every fourth block attends to everything. */
     private static final int OLMO2_TURN = 4;
 
@@ -156,8 +151,9 @@ record ModelShape(
          */
         private boolean onlyWhole(Architecture architecture, int blocks) {
             return switch (architecture) {
-                case GEMMA2 -> blocks == GEMMA2_27B_BLOCKS;
-                case GEMMA3 -> blocks == GEMMA3_27B_BLOCKS;
+                case GEMMA2, GEMMA3 ->
+                        GemmaScale.isLarge(architecture.id(), blocks)
+                                && !GemmaScale.mayBeMadeUp(metadata, prefix);
                 // The small ones: blocks take KV of others, and embeddings of their own.
                 case GEMMA4 ->
                         number("embedding_length_per_layer_input") > 0

@@ -40,6 +40,7 @@ final class ShardMetadata {
                     "attention.head_count_kv",
                     "feed_forward_length",
                     "expert_feed_forward_length",
+                    "expert_used_count",
                     "attention.sliding_window_pattern",
                     "attention.recurrent_layers");
 
@@ -97,6 +98,10 @@ final class ShardMetadata {
                 .ifPresent(count -> builder.u32(prefix + DENSE, Math.max(0, count - span.first())));
         if (manifest.architecture().equals(Architecture.DEEPSEEK2.id())) {
             deepseek(builder);
+        }
+        if (GemmaScale.isLarge(manifest.architecture(), manifest.blockCount())
+                && span.length() < manifest.blockCount()) {
+            builder.f32(prefix + GemmaScale.FACTOR, GemmaScale.factor(source, prefix));
         }
         if (manifest.tensor("rope_factors_long.weight").isPresent()) {
             // By its own room each stage would choose; so all take the factors for long texts.

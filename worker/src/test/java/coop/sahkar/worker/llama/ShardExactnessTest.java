@@ -2,6 +2,7 @@ package coop.sahkar.worker.llama;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.within;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
 import coop.sahkar.proto.LlamaRelease;
@@ -33,6 +34,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
@@ -49,7 +51,7 @@ class ShardExactnessTest {
     private static final int ONE_OF = 5;
 
     /** Models at the end of the list that are cut in ways of their own: all are tried. */
-    private static final int RARE = 4;
+    private static final int RARE = 3;
 
     /** As many as most of these models have blocks. */
     private static final int MOST_STAGES = 6;
@@ -70,6 +72,7 @@ class ShardExactnessTest {
                 allModels().stream()
                         .filter(one ->
                                 named.getFirst().isEmpty()
+                                        || named.contains("all")
                                         || named.contains(one.architecture().id()))
                         .toList();
         List<RandomModel> models =
@@ -102,8 +105,7 @@ class ShardExactnessTest {
         }
         // Not a multiple of its grain: the last span is longer.
         models.add(RandomModel.small(Architecture.GEMMA3, TensorType.Q8_0, seed).withBlocks(14));
-        // Parts of one of so many blocks would be taken for another model, so it is not cut.
-        models.add(RandomModel.small(Architecture.GEMMA2, TensorType.Q4_0, seed).withBlocks(46));
+        // Its blocks take keys and values of others, so it is not cut.
         models.add(RandomModel.small(Architecture.GEMMA4, TensorType.Q8_0, seed).withBlocks(35));
         // Of more than 20 blocks the last have no keys and values of their own.
         models.add(RandomModel.small(Architecture.WHOLE, TensorType.Q8_0, seed).withBlocks(22));
@@ -138,6 +140,51 @@ class ShardExactnessTest {
                                             == (readsTokensOnce(random, grains)
                                                     && !stage.recurrent()));
                     assertSameBits(chain.run(random.vocabulary(), true), whole, stages);
+                }
+            }
+        }
+    }
+
+    /** Their keys are shorter than the width for each head, as those of the real ones are. */
+    @ParameterizedTest
+    @CsvSource({"GEMMA2, 46", "GEMMA3, 62"})
+    void chainsOfTheLargestGemmasGiveThemButForRounding(Architecture architecture, int blocks)
+            throws Exception {
+        Path path = folder.resolve("model.gguf");
+        RandomModel random =
+                new RandomModel(
+                        architecture,
+                        blocks,
+                        96,
+                        2,
+                        1,
+                        32,
+                        64,
+                        512,
+                        512,
+                        0,
+                        0,
+                        TensorType.F32,
+                        true,
+                        1);
+        random.write(path, Progress.NONE);
+        for (LlamaLibrary library : TestModels.libraries().toList()) {
+            if (!release(library).atLeast(architecture.oldestRelease())) {
+                continue;
+            }
+            try (Arena arena = Arena.ofConfined();
+                    GgufFile file = GgufFile.open(path)) {
+                ModelManifest manifest = ManifestBuilder.build(file, "random", 1, Progress.NONE);
+                try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest);
+                        Chain one = Chain.of(arena, library, cut(file, manifest, 1), manifest);
+                        Chain three = Chain.of(arena, library, cut(file, manifest, 3), manifest)) {
+                    List<float[]> whole = unsharded.run(random.vocabulary(), false);
+                    assertSameBits(one.run(random.vocabulary(), false), whole, 1);
+                    assertThat(three.run(random.vocabulary(), false))
+                            .zipSatisfy(
+                                    whole,
+                                    (got, right) ->
+                                            assertThat(got).containsExactly(right, within(0.05f)));
                 }
             }
         }
