@@ -73,7 +73,8 @@ final class RandomBlocks {
                     TQ2_0,
                     MXFP4,
                     NVFP4,
-                    Q1_0 ->
+                    Q1_0,
+                    Q2_0 ->
                     throw new IllegalArgumentException("no random weights in " + type);
         }
     }
