@@ -62,6 +62,18 @@ public record Problem(Kind kind, String message, String field, int retryAfterMil
         }
     }
 
+    /** This loss of a worker, and why nobody takes over; of several such reasons only the last. */
+    public Problem withoutRoute(Problem why) {
+        String joint = " No other route was found: ";
+        int said = message.indexOf(joint);
+        String loss = said < 0 ? message : message.substring(0, said);
+        return new Problem(
+                kind,
+                loss + joint + why.message,
+                field,
+                Math.max(retryAfterMillis, why.retryAfterMillis));
+    }
+
     /** A problem without a field at fault. */
     public static Problem of(Kind kind, String message) {
         return new Problem(kind, message, "", 0);

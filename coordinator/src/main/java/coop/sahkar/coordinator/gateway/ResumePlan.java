@@ -301,19 +301,11 @@ public final class ResumePlan {
         boolean wait = before.kind() != Problem.Kind.OVERLOADED || hasTokens();
         int most = healing ? patience.healingMillis() : patience.spareMillis();
         if (!wait || nowMillis - lossMillis >= most) {
-            return new Next.GiveUp(withoutSpare(before, problem));
+            return new Next.GiveUp(before.withoutRoute(problem));
         }
         int pause = pauseMillis;
         pauseMillis = Math.min(2 * pause, MAX_PAUSE_MILLIS);
         return new Next.TryAgain(pause);
-    }
-
-    private static Problem withoutSpare(Problem loss, Problem noRoute) {
-        return new Problem(
-                loss.kind(),
-                loss.message() + " No other route was found: " + noRoute.message(),
-                loss.field(),
-                Math.max(loss.retryAfterMillis(), noRoute.retryAfterMillis()));
     }
 
     /** A repair of the session is over, if the route is not the first of its turn. */

@@ -169,8 +169,9 @@ public final class Repair {
             case Reroute.Found(SealedTicket next) -> found(next, nowNanos);
             case Reroute.NoneNow(Problem problem) -> none(problem, nowNanos);
             case Reroute.AnotherHead(Problem problem) ->
-                    wish ? stay() : giveUp(without(problem), true);
-            case Reroute.Never(Problem problem) -> wish ? stay() : giveUp(without(problem), false);
+                    wish ? stay() : giveUp(why.withoutRoute(problem), true);
+            case Reroute.Never(Problem problem) ->
+                    wish ? stay() : giveUp(why.withoutRoute(problem), false);
         };
     }
 
@@ -221,7 +222,7 @@ public final class Repair {
             return stay();
         }
         if (nowNanos - sinceNanos >= SEARCH_NANOS) {
-            return giveUp(without(problem), true);
+            return giveUp(why.withoutRoute(problem), true);
         }
         state = State.RESTING;
         inVain = true;
@@ -239,14 +240,6 @@ public final class Repair {
     private GiveUp giveUp(Problem problem, boolean noSpare) {
         state = State.GIVEN_UP;
         return new GiveUp(problem, culprit, noSpare);
-    }
-
-    private Problem without(Problem noRoute) {
-        return new Problem(
-                why.kind(),
-                why.message() + " No other route was found: " + noRoute.message(),
-                why.field(),
-                Math.max(why.retryAfterMillis(), noRoute.retryAfterMillis()));
     }
 
     private Set<String> avoid(long nowNanos) {
