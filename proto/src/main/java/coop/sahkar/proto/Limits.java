@@ -42,7 +42,7 @@ public final class Limits {
     public static final int MAX_ENDPOINT = 2048;
 
     /** Tensors of one model. */
-    public static final int MAX_TENSORS = 32_768;
+    public static final int MAX_TENSORS = 65_536;
 
     /** Bytes of a model's manifest with its metadata (vocabularies are the bulk of it). */
     public static final int MAX_MANIFEST_BYTES = 64 * 1024 * 1024;

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.PublishModel;
 import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.coordinator.state.ManifestRules;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Refusal;
@@ -19,6 +20,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
+import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
@@ -59,6 +61,13 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
             manifest = ManifestReader.read(request.getManifest().toByteArray());
         } catch (LogFormatException e) {
             throw failure(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage()));
+        }
+        // Not left to the log: an older coordinator could not even read some such entries.
+        Optional<String> wrong =
+                ManifestRules.problem(manifest)
+                        .or(() -> ManifestRules.tooNew(manifest, log.state().cluster().level()));
+        if (wrong.isPresent()) {
+            throw failure(Status.INVALID_ARGUMENT, wrong.get());
         }
         ModelRecord known = log.state().models().get(manifest.id());
         int before = known == null ? 0 : known.minStages();

@@ -41,8 +41,13 @@ public final class FeatureLevel {
     /** From here on the policy says whether members let machines join. */
     public static final int INVITATIONS = 11;
 
+    /**
+     * From here on a model may have blocks that only predict, no output norm, or very many tensors.
+     */
+    public static final int WIDER_MANIFESTS = 12;
+
     /** The highest level that this release knows. */
-    public static final int KNOWN = INVITATIONS;
+    public static final int KNOWN = WIDER_MANIFESTS;
 
     private FeatureLevel() {}
 

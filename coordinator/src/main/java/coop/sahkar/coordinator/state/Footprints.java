@@ -27,7 +27,10 @@ public final class Footprints {
         for (ModelManifest.Tensor tensor : manifest.tensors()) {
             OptionalInt block = block(tensor.name());
             if (block.isPresent()) {
-                blocks[block.getAsInt()] += tensor.bytes();
+                // Those behind the last only predict, and nobody takes them.
+                if (block.getAsInt() < blocks.length) {
+                    blocks[block.getAsInt()] += tensor.bytes();
+                }
             } else if (tensor.name().equals(EMBEDDING)) {
                 embedding = tensor.bytes();
             } else if (tensor.name().equals(OUTPUT)) {

@@ -24,7 +24,36 @@ public final class ManifestRules {
     private static final long MAX_FILE_BYTES = 1L << 50;
     private static final long MAX_KV_BYTES = 1L << 32;
 
+    /** Before {@link FeatureLevel#WIDER_MANIFESTS}. */
+    private static final int OLDER_MAX_TENSORS = 32_768;
+
     private ManifestRules() {}
+
+    /**
+     * A sentence about what coordinators of a feature level would refuse of a manifest that may
+     * well be right; empty when they would take it. All must judge an entry of the log alike.
+     */
+    public static Optional<String> tooNew(ModelManifest manifest, int level) {
+        if (level >= FeatureLevel.WIDER_MANIFESTS) {
+            return Optional.empty();
+        }
+        List<String> names = manifest.tensors().stream().map(ModelManifest.Tensor::name).toList();
+        try {
+            require(names.size() <= OLDER_MAX_TENSORS, "%s tensors", names.size());
+            require(names.contains(Footprints.OUTPUT_NORM), "no %s", Footprints.OUTPUT_NORM);
+            for (String name : names) {
+                require(
+                        Footprints.block(name).orElse(0) < manifest.blockCount(),
+                        "blocks beyond the last, which only predict");
+            }
+            return Optional.empty();
+        } catch (Wrong wrong) {
+            return Optional.of(
+                    "not every coordinator of the pool knows models with "
+                            + wrong.getMessage()
+                            + "; give them this release first, and wait a moment");
+        }
+    }
 
     /** A sentence about the first thing that is wrong; empty when nothing is. */
     public static Optional<String> problem(ModelManifest manifest) {
@@ -108,12 +137,7 @@ public final class ManifestRules {
         boolean[] present = new boolean[manifest.blockCount()];
         for (String name : names) {
             OptionalInt block = Footprints.block(name);
-            if (block.isPresent()) {
-                require(
-                        block.getAsInt() < present.length,
-                        "tensor %s belongs to a block beyond the last, %s",
-                        name,
-                        present.length - 1);
+            if (block.isPresent() && block.getAsInt() < present.length) {
                 present[block.getAsInt()] = true;
             }
         }
@@ -121,10 +145,6 @@ public final class ManifestRules {
             require(present[i], "block %s has no tensor", i);
         }
         require(names.contains(Footprints.EMBEDDING), "tensor %s is missing", Footprints.EMBEDDING);
-        require(
-                names.contains(Footprints.OUTPUT_NORM),
-                "tensor %s is missing",
-                Footprints.OUTPUT_NORM);
     }
 
     private static void checkRanges(ModelManifest manifest) {

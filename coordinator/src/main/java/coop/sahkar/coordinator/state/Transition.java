@@ -146,7 +146,9 @@ public final class Transition {
 
     private static Step publishModel(PoolState state, PublishModel publish) {
         Optional<String> wrong =
-                ManifestRules.problem(publish.manifest()).or(() -> wrongTerms(publish));
+                ManifestRules.problem(publish.manifest())
+                        .or(() -> ManifestRules.tooNew(publish.manifest(), state.cluster().level()))
+                        .or(() -> wrongTerms(publish));
         if (wrong.isPresent()) {
             return Step.refuse(state, Reason.INVALID, wrong.get());
         }

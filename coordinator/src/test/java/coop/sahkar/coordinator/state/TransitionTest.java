@@ -180,6 +180,22 @@ class TransitionTest {
     }
 
     @Test
+    void takesBlocksThatOnlyPredictOnceEveryCoordinatorDoes() {
+        Manifest predicting = Fixtures.manifest("tiny", 6).toBuilder().setBlockCount(5).build();
+        ModelManifest model = ManifestReader.read(predicting.toByteArray());
+        PublishModel publish = new PublishModel(model, SOURCES, 0, 1);
+        refuse(publish, Reason.INVALID, "give them this release first");
+
+        accept(new AnnounceCoordinator(new CoordinatorRecord("c1", "", FeatureLevel.KNOWN, "")));
+        accept(new RaiseLevel(FeatureLevel.WIDER_MANIFESTS));
+        accept(publish);
+
+        assertThat(Footprints.of(model))
+                .usingRecursiveComparison()
+                .isEqualTo(Footprints.of(Fixtures.model("tiny", 5)));
+    }
+
+    @Test
     void refusesManifestsThatLie() {
         refuseManifest(m -> m.setName("no spaces"), "the name must be");
         refuseManifest(m -> m.clearDigest(), "the digest must be");

@@ -186,7 +186,8 @@ public final class WorkerNode implements AutoCloseable {
         Transport transport = certificate.transport();
         return new ShardFetcher(
                 hostOptions,
-                modelId -> new PoolModels(links.known(), transport).manifest(modelId),
+                new SharedManifests(
+                        modelId -> new PoolModels(links.known(), transport).manifest(modelId)),
                 new ShardStore(files, FetchPolicy.DEFAULT, transport),
                 this::ways);
     }

@@ -204,7 +204,7 @@ class GgufReaderTest {
                 Arguments.of("big-endian", GgufBytes.header(0x0300_0000, 0, 0)),
                 Arguments.of("claims 9223372036854775807 tensors", GgufBytes.header(3, huge, 0)),
                 Arguments.of("claims 18446744073709551615 metadata", GgufBytes.header(3, 0, -1)),
-                Arguments.of("claims 40000 tensors", GgufBytes.header(3, 40_000, 0).data(1 << 21)),
+                Arguments.of("claims 70000 tensors", GgufBytes.header(3, 70_000, 0).data(1 << 22)),
                 Arguments.of("claims 70000 metadata", GgufBytes.header(3, 0, 70_000).data(1 << 20)),
                 Arguments.of(
                         "a metadata key, which needs 9223372036854775807",
