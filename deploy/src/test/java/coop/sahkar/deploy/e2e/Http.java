@@ -12,6 +12,7 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.List;
 import java.util.function.Consumer;
 
 /** Raw HTTP to a gateway. */
@@ -24,8 +25,13 @@ final class Http {
             HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
 
     private final String address;
+    private final List<String> headers;
 
-    Http(String address) {
+    /**
+     * @param headers names and values in turn, for what is posted
+     */
+    Http(String address, String... headers) {
+        this.headers = List.of(headers);
         this.address = address;
     }
 
@@ -42,8 +48,12 @@ final class Http {
     }
 
     private HttpRequest request(String path, String body) {
-        return HttpRequest.newBuilder(URI.create("http://" + address + path))
-                .timeout(LIMIT)
+        HttpRequest.Builder request =
+                HttpRequest.newBuilder(URI.create("http://" + address + path));
+        for (int i = 0; i < headers.size(); i += 2) {
+            request.header(headers.get(i), headers.get(i + 1));
+        }
+        return request.timeout(LIMIT)
                 .header("content-type", "application/json")
                 .POST(HttpRequest.BodyPublishers.ofString(body))
                 .build();

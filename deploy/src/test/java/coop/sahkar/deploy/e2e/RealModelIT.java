@@ -51,7 +51,7 @@ class RealModelIT {
         Path file = RealModel.orSkip("answers of a real model");
         try (WholeModel whole = new WholeModel(file, scratch);
                 TestPool pool = TestPool.serving(scratch, file, STAGES, STAGES)) {
-            await("a spare for every block").atMost(TestPool.SOON).until(() -> spared(pool));
+            pool.awaitSpares();
             for (String question : QUESTIONS) {
                 Completion answer =
                         question.equals(QUESTIONS.getLast())
@@ -108,19 +108,5 @@ class RealModelIT {
                                     .toList());
             return stream.completion();
         }
-    }
-
-    /** Whether any worker can be lost: each block is served by two. */
-    private static boolean spared(TestPool pool) {
-        int[] holders =
-                new int[pool.shards().stream().mapToInt(s -> s.getSpan().getEnd()).max().orElse(0)];
-        for (ShardReport shard : pool.shards()) {
-            if (shard.getState() == ShardState.SHARD_STATE_SERVING) {
-                for (int b = shard.getSpan().getFirst(); b < shard.getSpan().getEnd(); b++) {
-                    holders[b]++;
-                }
-            }
-        }
-        return holders.length > 0 && IntStream.of(holders).allMatch(many -> many > 1);
     }
 }

@@ -11,7 +11,6 @@ import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.ShardReport;
-import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.store.Publication;
@@ -28,7 +27,6 @@ import java.nio.file.PathMatcher;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -302,11 +300,17 @@ final class TestPool implements AutoCloseable {
 
     /** Publishes a model and waits until it is served. */
     void publish(Path published, int stages) throws Exception {
+        publish(published, stages, "");
+    }
+
+    /** The same with another chat template than its own. */
+    void publish(Path published, int stages, String template) throws Exception {
         file = published;
         parts = stages;
         PublishOptions options =
                 PublishOptions.local(List.of(address()))
                         .withMinStages(stages)
+                        .withChatTemplate(template)
                         .withBind(new InetSocketAddress(host, 0), host);
         try (Publication publication = Publisher.publish(published, options, Progress.NONE)) {
             model = publication.modelId();
@@ -396,19 +400,7 @@ final class TestPool implements AutoCloseable {
 
     /** Ids of the workers that serve the model, in the order of their blocks, replicas included. */
     List<String> chain() {
-        record Served(int first, String worker) {}
-        List<Served> served = new ArrayList<>();
-        for (WorkerStatus worker : status().getWorkersList()) {
-            for (ShardReport shard : worker.getShardsList()) {
-                if (shard.getState() == ShardState.SHARD_STATE_SERVING) {
-                    served.add(
-                            new Served(
-                                    shard.getSpan().getFirst(), worker.getHello().getWorkerId()));
-                }
-            }
-        }
-        served.sort(Comparator.comparingInt(Served::first).thenComparing(Served::worker));
-        return served.stream().map(Served::worker).toList();
+        return Serving.chain(status());
     }
 
     /** Waits until so many workers serve a part each, and nobody a spare beside it any more. */
@@ -426,6 +418,13 @@ final class TestPool implements AutoCloseable {
         await("two holders of each part")
                 .atMost(SOON)
                 .until(() -> present() == workers && ready() && chain().size() == 2 * parts);
+    }
+
+    /** Waits until any worker can be lost: each block of the model is served by two. */
+    void awaitSpares() {
+        await("a spare for every block")
+                .atMost(SOON)
+                .until(() -> ready() && Serving.twice(status(), model));
     }
 
     /** Every shard as its worker last reported it. */

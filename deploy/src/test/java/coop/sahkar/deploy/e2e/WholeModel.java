@@ -4,6 +4,7 @@ import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.judge.Choice;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.engine.TokenChance;
 import coop.sahkar.worker.head.ChatTemplate;
 import coop.sahkar.worker.head.ChatTurn;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -95,6 +96,24 @@ final class WholeModel implements AutoCloseable {
             choices.add(new Choice(0, lead(logits, likeliest(logits, vocabulary::endsGeneration))));
         }
         return choices;
+    }
+
+    /** The token of one letter. */
+    int token(char letter) {
+        return vocabulary.tokenize(String.valueOf(letter), false, false)[0];
+    }
+
+    /** How likely each letter of an answer is, as logarithms, where each is a token. */
+    double[] logprobs(String question, String letters) throws StageException {
+        double[] logprobs = new double[letters.length()];
+        MemorySegment logits = ask(question);
+        for (int i = 0; i < logprobs.length; i++) {
+            int token = token(letters.charAt(i));
+            logprobs[i] =
+                    TokenChance.of(logits, vocabulary.size(), token, 0).getFirst().logProbability();
+            logits = goOn(token);
+        }
+        return logprobs;
     }
 
     private static boolean begins(byte[] text, byte[] piece) {

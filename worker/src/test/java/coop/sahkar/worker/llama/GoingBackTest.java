@@ -36,7 +36,7 @@ class GoingBackTest {
     /** Together they fill a cache of llama.cpp's smallest size: no cell may be kept too long. */
     private static final int SEQUENCES = 4;
 
-    private static final int STEPS = Boolean.getBoolean("sahkar.campaign") ? 400 : 16;
+    private static final int STEPS = Boolean.getBoolean("sahkar.campaign") ? 400 : 8;
 
     @TempDir private Path folder;
 

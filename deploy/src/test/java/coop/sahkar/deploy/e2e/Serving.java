@@ -1,0 +1,51 @@
+package coop.sahkar.deploy.e2e;
+
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.IntStream;
+
+/** Who serves what, by a pool's status. */
+final class Serving {
+    private Serving() {}
+
+    /** Ids of the workers that serve a part, in the order of their blocks. */
+    static List<String> chain(PoolStatus status) {
+        record Served(int first, String worker) {}
+        List<Served> served = new ArrayList<>();
+        for (WorkerStatus worker : status.getWorkersList()) {
+            for (ShardReport shard : worker.getShardsList()) {
+                if (shard.getState() == ShardState.SHARD_STATE_SERVING) {
+                    served.add(
+                            new Served(
+                                    shard.getSpan().getFirst(), worker.getHello().getWorkerId()));
+                }
+            }
+        }
+        served.sort(Comparator.comparingInt(Served::first).thenComparing(Served::worker));
+        return served.stream().map(Served::worker).toList();
+    }
+
+    /** Whether each block of a model that is served at all is served by two workers. */
+    static boolean twice(PoolStatus status, String model) {
+        Map<Integer, Set<String>> holders = new TreeMap<>();
+        for (WorkerStatus worker : status.getWorkersList()) {
+            worker.getShardsList().stream()
+                    .filter(shard -> worker.getPresent() && shard.getModelId().equals(model))
+                    .filter(shard -> shard.getState() == ShardState.SHARD_STATE_SERVING)
+                    .map(ShardReport::getSpan)
+                    .flatMapToInt(span -> IntStream.range(span.getFirst(), span.getEnd()))
+                    .mapToObj(block -> holders.computeIfAbsent(block, _ -> new TreeSet<>()))
+                    .forEach(ids -> ids.add(worker.getHello().getWorkerId()));
+        }
+        return holders.values().stream().allMatch(ids -> ids.size() > 1);
+    }
+}
