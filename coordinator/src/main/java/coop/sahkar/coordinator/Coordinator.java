@@ -452,6 +452,11 @@ public final class Coordinator implements AutoCloseable {
         return directory.path().toFile().getUsableSpace();
     }
 
+    /** Leaves every part where it is from now on: for a pool that is about to end. */
+    public void freezePlacement() {
+        placement.freeze();
+    }
+
     /** This coordinator's id. */
     public String id() {
         return id;

@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.accounts.AccountDesk;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.coordinator.placement.PlacementDecision;
 import coop.sahkar.coordinator.routing.RouteAnswer;
 import coop.sahkar.coordinator.routing.RouteWish;
 import coop.sahkar.coordinator.state.FeatureLevel;
@@ -121,6 +122,23 @@ class CoordinatorTest {
                         System.currentTimeMillis());
         assertThat(opened).isInstanceOf(Tickets.Valid.class);
         assertThat(sealed.ticket().maxPositions()).isEqualTo(512);
+    }
+
+    @Test
+    void aFrozenPlacementGoesOnServingAndGivesNewcomersNothing() {
+        publish(3);
+        workers("a", "b", "c");
+        awaitReady();
+
+        coordinator.freezePlacement();
+        workers("d");
+
+        await().during(Duration.ofMillis(PlacementDecision.PATIENCE_MILLIS))
+                .atMost(PATIENCE)
+                .until(() -> coordinator.pool().state().placement().of("d").isEmpty());
+        assertThat(draw("tiny", 100, Set.of()).ticket().stages())
+                .extracting(RouteStage::workerId)
+                .containsExactly("a", "b", "c");
     }
 
     @Test

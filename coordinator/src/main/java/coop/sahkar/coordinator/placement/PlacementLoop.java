@@ -35,6 +35,7 @@ public final class PlacementLoop implements AutoCloseable {
 
     private final PlacementDecision decision = new PlacementDecision();
     private boolean led;
+    private volatile boolean frozen;
     private SortedSet<String> here = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
@@ -53,6 +54,11 @@ public final class PlacementLoop implements AutoCloseable {
                         this::look, LOOK_MILLIS, LOOK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
+    /** Proposes nothing from now on; it still plans, to say what is missing. */
+    public void freeze() {
+        frozen = true;
+    }
+
     /** Why a model cannot be placed whole, as of the last plan; empty if it can. */
     public String shortfall(String modelId) {
         return shortfalls.getOrDefault(modelId, "");
@@ -65,7 +71,7 @@ public final class PlacementLoop implements AutoCloseable {
 
     private void look() {
         try {
-            boolean leads = log.leads();
+            boolean leads = log.leads() && !frozen;
             if (leads && !led) {
                 attendance.leases().awaitAnew(attendance.clockMillis());
             }

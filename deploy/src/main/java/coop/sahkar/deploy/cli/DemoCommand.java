@@ -114,6 +114,9 @@ final class DemoCommand extends Subcommand {
             DemoPool pool = lifetime.add(DemoPool.start(policy()));
             int stages = chaos ? Math.min(CHAOS_STAGES, crew) : crew;
             pool.serve(Home.launcher(), origin, new DemoPool.Crew(crew, 1), stages, this::step);
+            if (!chaos && !prompt.isEmpty()) {
+                pool.freezePlacement();
+            }
             note(
                     "demo: ready after %.1f s at %s"
                             .formatted((System.nanoTime() - begun) / 1e9, pool.url()));

@@ -222,6 +222,14 @@ public final class DemoPool implements AutoCloseable {
         }
     }
 
+    /**
+     * For a pool that ends with its first answer: no second holders are made. Fetching and loading
+     * them would take the processors from that answer.
+     */
+    public void freezePlacement() {
+        coordinator.freezePlacement();
+    }
+
     /** What a worker lends for KV and buffers. */
     private long roomBytes(ModelSizes sizes, int stages) {
         int blocks = sizes.blockBytes().size();
