@@ -1,7 +1,9 @@
 // Clients from npm, unchanged, against a running pool: node clients.mjs URL MODEL
 // Prints one line of JSON for each thing that one of them was asked to get done.
 import assert from 'node:assert/strict';
+import { createOpenAI } from '@ai-sdk/openai';
 import { createOpenAICompatible } from '@ai-sdk/openai-compatible';
+import Anthropic from '@anthropic-ai/sdk';
 import { APICallError, embed, embedMany, generateText, jsonSchema, Output, stepCountIs, streamText, tool } from 'ai';
 import { Ollama } from 'ollama';
 import OpenAI from 'openai';
@@ -198,7 +200,34 @@ const generate = { model: sdk, messages, temperature: 0, maxOutputTokens: 24, ma
 const sdkEmbedding = createOpenAICompatible({ name: 'sahkar', baseURL: `${url}/v1` })
   .textEmbeddingModel(model);
 
+// Its provider for OpenAI speaks Responses, and names what was said before by `item_reference`.
+const respondBySdk = { ...generate, model: createOpenAI({ baseURL: `${url}/v1`, apiKey: 'any' })(model) };
+
 const AI_SDK = [
+  ['/v1/responses', ['input, instructions', 'stream', 'item_reference'], async () => {
+    const first = await generateText({ ...respondBySdk, system: 'Be kind.' });
+    assert.ok(first.text.length > 0);
+    const next = (said) => streamText({ ...respondBySdk, messages: [...messages, ...said, ...messages] });
+    const referring = next(first.response.messages);
+    const text = (await all(referring.textStream)).join('');
+    assert.match(JSON.stringify((await referring.request).body), /item_reference/);
+    assert.equal(text, await referring.text);
+    const repeating = next([{ role: 'assistant', content: first.text }]);
+    assert.equal((await referring.usage).inputTokens, (await repeating.usage).inputTokens);
+  }],
+  ['/v1/responses', ['tools', 'tools, streamed', 'function_call_output'], async () => {
+    const session = streamText({
+      ...respondBySdk,
+      maxOutputTokens: 160,
+      tools: { add: tool({ description: 'Adds.', inputSchema: jsonSchema(numbers), execute: () => 3 }) },
+      prepareStep: ({ stepNumber }) =>
+        ({ toolChoice: stepNumber === 0 ? { type: 'tool', toolName: 'add' } : 'none' }),
+      stopWhen: stepCountIs(2),
+    });
+    const [calling, answering] = await session.steps;
+    requireNumbers(calling.toolCalls[0].input);
+    assert.ok(answering.text.length > 0);
+  }],
   ['/v1/embeddings', ['input', 'several inputs'], async () => {
     const one = (await embed({ model: sdkEmbedding, value: texts[0] })).embedding;
     requireVectors(one, (await embedMany({ model: sdkEmbedding, values: texts })).embeddings);
@@ -349,6 +378,58 @@ const OLLAMA = [
   }],
 ];
 
+const MESSAGES = '/v1/messages';
+const anthropic = new Anthropic({ baseURL: url, apiKey: 'any', maxRetries: 0 });
+const told = { model, messages, temperature: 0, max_tokens: 24 };
+const addTool = { name: 'add', description: 'Adds.', input_schema: numbers };
+const toldToAdd = { ...told, max_tokens: 160, tools: [addTool], tool_choice: { type: 'tool', name: 'add' } };
+
+const ANTHROPIC = [
+  [MESSAGES, ['messages, usage', 'system: blocks', 'stream'], async () => {
+    const system = [{ type: 'text', text: 'Be brief.', cache_control: { type: 'ephemeral' } }];
+    const whole = await anthropic.messages.create({ ...told, system });
+    assert.ok(whole.content[0].text.length > 0);
+    const streamed = await anthropic.messages.stream({ ...told, system }).finalMessage();
+    assert.equal(streamed.content[0].text, whole.content[0].text);
+    assert.equal(streamed.usage.output_tokens, whole.usage.output_tokens);
+  }],
+  [MESSAGES, ['stop_sequences'], async () => {
+    const { text } = (await anthropic.messages.create(told)).content[0];
+    const stop = text.slice(text.length / 2, text.length / 2 + 3);
+    const stopped = await anthropic.messages.create({ ...told, stop_sequences: [stop] });
+    assert.equal(stopped.content[0].text, text.slice(0, text.indexOf(stop)));
+    assert.equal(stopped.stop_sequence, stop);
+  }],
+  [MESSAGES, ['tools', 'tool_choice: a tool', 'tools, streamed', 'tool_result'], async () => {
+    const { content, stop_reason: reason } = await anthropic.messages.stream(toldToAdd).finalMessage();
+    assert.equal(reason, 'tool_use');
+    requireNumbers(content.at(-1).input);
+    const result = { type: 'tool_result', tool_use_id: content.at(-1).id, content: '3' };
+    const history = [...messages, { role: 'assistant', content }, { role: 'user', content: [result] }];
+    const last = await anthropic.messages.create({ ...told, tools: [addTool], messages: history });
+    assert.ok(last.content.length > 0);
+  }],
+  [MESSAGES, ['errors'], async () => {
+    const fails = (more) => anthropic.messages.create({ ...told, ...more });
+    await assert.rejects(fails({ model: 'claude-9' }), Anthropic.NotFoundError);
+    await assert.rejects(fails({ messages: [{ role: 'user', content: 'word '.repeat(2000) }] }),
+      (e) => e instanceof Anthropic.BadRequestError && e.message.includes('prompt is too long'));
+  }],
+  [MESSAGES, ['hanging up'], () => isNoticed(async () => {
+    const prompt = [{ role: 'user', content: 'Tell me a story.' }];
+    const stream = await anthropic.messages.create(
+      { ...told, messages: prompt, max_tokens: 400, stream: true });
+    for await (const _ of stream) {
+      break;
+    }
+  })],
+  [`${MESSAGES}/count_tokens`, ['messages'], async () => {
+    const counted = await anthropic.messages.countTokens({ model, messages });
+    const { usage } = await anthropic.messages.create(told);
+    assert.equal(counted.input_tokens, usage.input_tokens + (usage.cache_read_input_tokens ?? 0));
+  }],
+];
+
 async function run(client, cases) {
   for (const [endpoint, shows, check] of cases) {
     let error = null;
@@ -364,3 +445,4 @@ async function run(client, cases) {
 await run('openai 6.30.1 (npm)', OPENAI);
 await run('ai 6.0.326 (npm)', AI_SDK);
 await run('ollama 0.6.4 (npm)', OLLAMA);
+await run('@anthropic-ai/sdk 1.25.0 (npm)', ANTHROPIC);

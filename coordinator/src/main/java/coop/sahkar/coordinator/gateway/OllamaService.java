@@ -23,7 +23,7 @@ final class OllamaService extends JsonService {
         GENERATE,
         /** What a model is. */
         SHOW,
-        /** That a model be fetched, which scripts ask before they use it. */
+        /** That a model be fetched, which only those who publish can have done. */
         PULL
     }
 
@@ -49,7 +49,11 @@ final class OllamaService extends JsonService {
             ModelStatus model = OllamaModels.find(answering.runner().models(), name(fields));
             return switch (kind) {
                 case SHOW -> OllamaModels.show(model);
-                case PULL -> Json.response(200, Json.object().put("status", "success"));
+                case PULL ->
+                        throw new RefusedRequest(
+                                "model",
+                                "A pool fetches no models for its callers, and %s needs none: it is published here, so run it."
+                                        .formatted(model.getName()));
                 case CHAT, GENERATE -> generate(fields, model, context);
             };
         } catch (RefusedRequest refused) {

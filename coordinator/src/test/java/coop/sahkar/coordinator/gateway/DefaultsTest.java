@@ -207,6 +207,7 @@ class DefaultsTest {
         assertThat(pull.status()).isEqualTo(404);
         assertThat(pull.json().get("error").stringValue()).contains("/api/tags");
         Caller.Reply here = caller.post("/api/pull", "{\"model\":\"%s\"}".formatted(name));
-        assertThat(here.json()).hasToString("{\"status\":\"success\"}");
+        assertThat(here.status()).isEqualTo(400);
+        assertThat(here.json().get("error").stringValue()).contains(name, "run it");
     }
 }

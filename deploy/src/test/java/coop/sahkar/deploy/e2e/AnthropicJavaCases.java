@@ -178,7 +178,8 @@ final class AnthropicJavaCases implements AutoCloseable {
     }
 
     private void hangsUp() throws Exception {
-        MessageCreateParams longAnswer = ask().maxTokens(400).build();
+        MessageCreateParams longAnswer =
+                ask().messages(List.of()).addUserMessage(Questions.STORY).maxTokens(400).build();
         HungUp.isNoticed(
                 pool,
                 () -> {

@@ -16,7 +16,8 @@ final class HungUp {
     /**
      * Hangs up until it is noticed: the tiny model may come to its end before the reader does.
      *
-     * @param hangUp asks for a long answer and leaves it
+     * @param hangUp asks for a long answer and leaves it. OkHttp reads on for a tenth of a second
+     *     before it hangs up, so a short one never is.
      */
     static void isNoticed(TestPool pool, ClientCase.Check hangUp) throws Exception {
         Http http = new Http(pool.address());

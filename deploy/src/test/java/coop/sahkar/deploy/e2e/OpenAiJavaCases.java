@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.openai.client.OpenAIClient;
 import com.openai.client.okhttp.OpenAIOkHttpClient;
+import com.openai.core.JsonValue;
 import com.openai.core.http.StreamResponse;
 import com.openai.errors.BadRequestException;
 import com.openai.errors.NotFoundException;
@@ -290,7 +291,11 @@ final class OpenAiJavaCases implements AutoCloseable {
     }
 
     private void hangsUp() throws Exception {
-        ChatCompletionCreateParams longAnswers = ask().n(8).maxCompletionTokens(400).build();
+        ChatCompletionCreateParams longAnswers =
+                ask().n(8)
+                        .maxCompletionTokens(400)
+                        .putAdditionalBodyProperty("ignore_eos", JsonValue.from(true))
+                        .build();
         HungUp.isNoticed(
                 pool,
                 () -> {
