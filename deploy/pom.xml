@@ -244,6 +244,22 @@
                             </target>
                         </configuration>
                     </execution>
+                    <execution>
+                        <id>skipped</id>
+                        <phase>post-integration-test</phase>
+                        <goals>
+                            <goal>run</goal>
+                        </goals>
+                        <configuration>
+                            <target unless="maven.test.skip">
+                                <java classname="coop.sahkar.deploy.rules.SkippedTests" fork="true"
+                                      jvm="${java.home}/bin/java" classpath="${project.build.testOutputDirectory}">
+                                    <arg value="${maven.multiModuleProjectDirectory}"/>
+                                    <arg value="${maven.build.timestamp}"/>
+                                </java>
+                            </target>
+                        </configuration>
+                    </execution>
                 </executions>
             </plugin>
         </plugins>

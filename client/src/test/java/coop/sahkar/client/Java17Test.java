@@ -42,7 +42,7 @@ class Java17Test {
     @Test
     void theExamplesOfTheDocumentationCompileAndRun(@TempDir Path folder) throws Exception {
         Optional<Path> java = java17();
-        assumeTrue(java.isPresent(), "NOT TESTED: the client on Java 17, of which no JDK is here");
+        assumeTrue(java.isPresent(), "the client on Java 17, of which no JDK is here");
         try (FakePool pool = FakePool.saying("A computer", " that lends", " a hand.")) {
             StringBuilder examples = new StringBuilder();
             for (String example : examples()) {

@@ -53,7 +53,7 @@ class CrashIT {
     static void live() throws Exception {
         assumeTrue(
                 Stepwise.obstacle().isEmpty(),
-                () -> "NOT TESTED: crashes at each step: " + Stepwise.obstacle().orElseThrow());
+                () -> "crashes at each step: " + Stepwise.obstacle().orElseThrow());
         Aftermath processes = new Aftermath(PROCESSES_AT_ONCE);
         Aftermath starts = new Aftermath(Aftermath.STARTS_AT_ONCE);
         List<Future<String>> lives =

@@ -38,10 +38,13 @@ class FaultsIT {
 
     /** {@code NetworkFaultIT} cuts links, too. */
     @Test
-    @EnabledIfSystemProperty(named = "sahkar.campaign", matches = "true")
+    @EnabledIfSystemProperty(
+            named = "sahkar.campaign",
+            matches = "true",
+            disabledReason = "only with -Pcampaign")
     void answersOutliveLinksThatAreCutOneWay() throws Exception {
         Optional<String> obstacle = SmallInternet.obstacle();
-        assumeTrue(obstacle.isEmpty(), () -> "NOT TESTED: cuts of the network: " + obstacle.get());
+        assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());
 
         JsonNode report = strike("--cut", "--blows", "3", "--tokens", "40");
 

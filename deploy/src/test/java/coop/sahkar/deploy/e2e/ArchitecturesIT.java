@@ -77,11 +77,7 @@ class ArchitecturesIT {
                 LlamaLibrary.bundled(Distribution.folder(), scratch)
                         .release()
                         .equals(LlamaRelease.B4916.title());
-        if (old) {
-            System.err.println(
-                    "SKIPPED: architectures in a pool; the build has no current llama.cpp");
-        }
-        assumeFalse(old);
+        assumeFalse(old, "the build has no current llama.cpp");
         running = TestPool.start(scratch);
         for (int i = 1; i <= STAGES; i++) {
             pool().startWorker("worker-" + i);

@@ -19,10 +19,9 @@ record Chromium(Playwright playwright, Browser browser) implements AutoCloseable
     static Chromium start() {
         Optional<Path> chromium = program("chromium", "chromium-browser", "google-chrome");
         Optional<Path> node = program("node");
-        if (chromium.isEmpty() || node.isEmpty()) {
-            System.err.println("SKIPPED: the browser pages: they need Chromium and Node.js");
-        }
-        Assumptions.assumeTrue(chromium.isPresent() && node.isPresent());
+        Assumptions.assumeTrue(
+                chromium.isPresent() && node.isPresent(),
+                "the browser pages need Chromium and Node.js");
         Map<String, String> environment =
                 Map.of(
                         "PLAYWRIGHT_NODEJS_PATH",

@@ -24,7 +24,7 @@ class ContainerIT {
     void aPoolRunsInContainers() throws Exception {
         assumeTrue(
                 Containers.possible(),
-                "NOT TESTED: containers, which need a Docker daemon that this process may use");
+                "containers, which need a Docker daemon that this process may use");
         try (Containers containers = Containers.build()) {
             containers.start(COORDINATOR, COORDINATOR);
             containers.start("worker", "worker-1");

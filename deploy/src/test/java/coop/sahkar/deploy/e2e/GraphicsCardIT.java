@@ -33,10 +33,8 @@ class GraphicsCardIT {
             Node card = pool.startWorkerIn(GraphicsCardIT::withCard, "card", "--gpu", "999");
             pool.awaitPresent(1);
             if (card.output().contains("finds no graphics card")) {
-                System.err.println(
-                        "SKIPPED: a pool with a graphics card; install mesa-vulkan-drivers, and"
-                                + " build where npm works");
-                Assumptions.abort("no graphics card");
+                Assumptions.abort(
+                        "no graphics card; install mesa-vulkan-drivers, and build where npm works");
             }
             pool.startWorker("worker-1", "--gpu", "off");
             pool.startWorker("worker-2", "--gpu", "off");
@@ -91,8 +89,7 @@ class GraphicsCardIT {
         try {
             return Preload.compiled("cards/lost.c", scratch.resolve("lost.so"));
         } catch (IOException e) {
-            System.err.println("SKIPPED: a driver that fails; install a C compiler");
-            return Assumptions.abort(e.toString());
+            return Assumptions.abort("a driver that fails takes a C compiler: " + e);
         }
     }
 

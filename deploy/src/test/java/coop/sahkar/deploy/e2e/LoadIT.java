@@ -108,7 +108,10 @@ class LoadIT {
 
     @Test
     @Order(4)
-    @EnabledIfSystemProperty(named = "sahkar.campaign", matches = "true")
+    @EnabledIfSystemProperty(
+            named = "sahkar.campaign",
+            matches = "true",
+            disabledReason = "only with -Pcampaign")
     void requestsLeaveNoMemoryBehind() throws Exception {
         run(briefs(WARM_REQUESTS), AT_A_TIME);
         Map<String, Long> most = resident();

@@ -41,7 +41,10 @@ import org.junit.jupiter.api.io.TempDir;
  * <p>{@code -Dsahkar.misfortunes.minutes} says for how long, {@code -Dsahkar.misfortunes.seed}
  * repeats what was drawn.
  */
-@EnabledIfSystemProperty(named = "sahkar.campaign", matches = "true")
+@EnabledIfSystemProperty(
+        named = "sahkar.campaign",
+        matches = "true",
+        disabledReason = "only with -Pcampaign")
 class MisfortunesIT {
     private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 60);
     private static final long SEED =

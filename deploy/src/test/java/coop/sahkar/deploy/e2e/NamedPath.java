@@ -19,7 +19,7 @@ final class NamedPath {
         String named = System.getProperty(property, System.getenv(property.replace('.', '_')));
         assumeTrue(
                 named != null,
-                "NOT TESTED: %s; name %s in the property %s, see docs/internals/hacking.md"
+                "%s; name %s in the property %s, see docs/internals/hacking.md"
                         .formatted(what, kind, property));
         return Path.of(named);
     }

@@ -19,7 +19,7 @@ public final class NetworksHere {
         assumeTrue(
                 obstacle.isEmpty(),
                 () ->
-                        "NOT TESTED: %s, which need root, iproute2 and iptables: %s"
+                        "%s, which need root, iproute2 and iptables: %s"
                                 .formatted(what, obstacle.orElseThrow()));
     }
 }

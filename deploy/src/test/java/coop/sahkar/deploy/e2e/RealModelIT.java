@@ -1,7 +1,6 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
@@ -11,8 +10,6 @@ import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.judge.Judge;
 import coop.sahkar.deploy.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
-import coop.sahkar.proto.v1.ShardReport;
-import coop.sahkar.proto.v1.ShardState;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;

@@ -105,8 +105,7 @@ class RelayIT {
     @Test
     void aWorkerInAPrivateNetworkServesAndPullingItsCableIsARepairLikeAnyOther() throws Exception {
         assumeTrue(
-                PrivateNetwork.possible(),
-                "NOT TESTED: a private network needs root and iproute2 (ip netns)");
+                PrivateNetwork.possible(), "a private network needs root and iproute2 (ip netns)");
         try (PrivateNetwork network = PrivateNetwork.create()) {
             running = TestPool.start(scratch, PrivateNetwork.outside()).withTightWorkers();
             List<String> here =

@@ -39,7 +39,7 @@ class ServiceIT {
                         && Files.isExecutable(SYSTEMD)
                         && Stream.of("unshare", "nsenter", "systemctl")
                                 .allMatch(tool -> Files.isExecutable(Path.of("/usr/bin", tool))),
-                "NOT TESTED: services, which need root, systemd, unshare and nsenter");
+                "services, which need root, systemd, unshare and nsenter");
         try (TestPool pool = TestPool.start(scratch);
                 Booted machine = Booted.start(scratch.resolve("home"))) {
             assertThat(machine.sahkar(1, "service", "--user", "remove", "worker"))

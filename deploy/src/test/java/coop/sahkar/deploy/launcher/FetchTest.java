@@ -139,9 +139,7 @@ class FetchTest {
 
     @Test
     void whoIsKilledLeavesWhatTheNextOneGoesOnFrom() throws Exception {
-        assumeTrue(
-                installed("flock").isPresent(),
-                "NOT TESTED: downloads go on next time, without flock");
+        assumeTrue(installed("flock").isPresent(), "downloads go on next time, without flock");
         site.hold = new CountDownLatch(1);
         Running first =
                 start(List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk"), "first");
@@ -162,8 +160,7 @@ class FetchTest {
 
     @Test
     void twoTerminalsFetchOnce() throws Exception {
-        assumeTrue(
-                installed("flock").isPresent(), "NOT TESTED: two terminals at once, without flock");
+        assumeTrue(installed("flock").isPresent(), "two terminals at once, without flock");
         site.hold = new CountDownLatch(1);
         List<String> command = List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk");
         Running first = start(command, "first");
@@ -221,7 +218,7 @@ class FetchTest {
                 exec "$0/../../../../mvnw" clean install
                 """;
         Optional<Path> unshare = installed("unshare");
-        assumeTrue(unshare.isPresent(), "NOT TESTED: a machine without Java, which takes unshare");
+        assumeTrue(unshare.isPresent(), "a machine without Java, which takes unshare");
         List<String> command =
                 List.of(
                         unshare.orElseThrow().toString(),
@@ -235,7 +232,7 @@ class FetchTest {
 
         assumeTrue(
                 run.exitCode() != 99 && !run.err().startsWith("unshare:"),
-                () -> "NOT TESTED: a machine without Java; it cannot be hidden here: " + run);
+                () -> "a machine without Java; it cannot be hidden here: " + run);
         assertThat(run.exitCode()).as(run.err()).isZero();
         assertThat(run.out()).isEqualTo("clean install with " + cache.resolve("jdk").resolve(JDK));
         assertThat(run.err()).contains("there is no Maven here: fetching Apache Maven 3.");
@@ -307,7 +304,7 @@ class FetchTest {
         }
         assumeTrue(
                 client.equals("neither") || Files.exists(tools.resolve(client)),
-                "NOT TESTED: fetching with " + client + ", which is not installed");
+                "fetching with " + client + ", which is not installed");
     }
 
     /** Puts a script in the place of a tool. */

@@ -94,7 +94,10 @@ final class TemplateTest {
      * templates.json}, {@code conversations.json}, {@code expected.json} and the templates.
      */
     @TestFactory
-    @EnabledIfSystemProperty(named = "sahkar.test.chatTemplates", matches = ".+")
+    @EnabledIfSystemProperty(
+            named = "sahkar.test.chatTemplates",
+            matches = ".+",
+            disabledReason = "name real templates with -Dsahkar.test.chatTemplates=DIR")
     Stream<DynamicTest> realTemplates() throws IOException {
         Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
         Map<String, Map<String, Object>> conversations = read(folder, "conversations.json");

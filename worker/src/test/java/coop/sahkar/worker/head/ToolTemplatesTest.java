@@ -49,7 +49,10 @@ final class ToolTemplatesTest {
     private static final Vocabulary BYTES = new ByteVocabulary();
 
     @TestFactory
-    @EnabledIfSystemProperty(named = "sahkar.test.chatTemplates", matches = ".+")
+    @EnabledIfSystemProperty(
+            named = "sahkar.test.chatTemplates",
+            matches = ".+",
+            disabledReason = "name real templates with -Dsahkar.test.chatTemplates=DIR")
     Stream<DynamicTest> whatATemplateWritesOfACallIsReadAsThatCall() throws IOException {
         Path folder = Path.of(System.getProperty("sahkar.test.chatTemplates"));
         try (Stream<Path> files = Files.list(folder)) {

@@ -1,0 +1,80 @@
+package coop.sahkar.deploy.rules;
+
+import java.io.IOException;
+import java.nio.file.FileSystems;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.PathMatcher;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+import javax.xml.parsers.DocumentBuilderFactory;
+import javax.xml.parsers.ParserConfigurationException;
+import org.w3c.dom.Element;
+import org.w3c.dom.NodeList;
+import org.xml.sax.SAXException;
+
+/** Ends a build with what it has not tested, and why: Maven itself only counts skipped tests. */
+public final class SkippedTests {
+    private static final PathMatcher REPORT =
+            FileSystems.getDefault().getPathMatcher("glob:**/target/*-reports/TEST-*.xml");
+
+    /** Of a report below the top folder. */
+    private static final int DEPTH = 4;
+
+    /** What JUnit and AssertJ put before a reason. */
+    private static final String PREAMBLE =
+            "^.* ==> |^\\S+Exception:\\s*(Assumption failed:|assumption was not met due to:)?\\s*";
+
+    private SkippedTests() {}
+
+    /** Takes the top folder, and when the build began. */
+    public static void main(String[] arguments) throws Exception {
+        lines(Path.of(arguments[0]), Instant.parse(arguments[1])).forEach(System.out::println);
+    }
+
+    /** One for each class that has skipped tests since then, with the first reason. */
+    static List<String> lines(Path top, Instant since)
+            throws IOException, ParserConfigurationException, SAXException {
+        Map<String, List<String>> reasons = new TreeMap<>();
+        for (Path report : reports(top, since)) {
+            NodeList skipped =
+                    DocumentBuilderFactory.newDefaultInstance()
+                            .newDocumentBuilder()
+                            .parse(report.toFile())
+                            .getElementsByTagName("skipped");
+            String name = report.getFileName().toString().replaceAll(".*\\.(.+)\\.xml", "$1");
+            for (int i = 0; i < skipped.getLength(); i++) {
+                reasons.computeIfAbsent(name, _ -> new ArrayList<>())
+                        .add(reason((Element) skipped.item(i)));
+            }
+        }
+        List<String> lines = new ArrayList<>();
+        reasons.forEach((name, all) ->
+                lines.add("SKIPPED: %d of %s: %s".formatted(all.size(), name, all.getFirst())));
+        return lines;
+    }
+
+    private static List<Path> reports(Path top, Instant since) throws IOException {
+        try (Stream<Path> found =
+                Files.find(
+                        top,
+                        DEPTH,
+                        (file, about) ->
+                                REPORT.matches(file)
+                                        && !about.lastModifiedTime().toInstant().isBefore(since))) {
+            return found.sorted().toList();
+        }
+    }
+
+    private static String reason(Element skipped) {
+        String said =
+                skipped.hasAttribute("message")
+                        ? skipped.getAttribute("message")
+                        : skipped.getTextContent();
+        return said.replaceFirst(PREAMBLE, "").lines().findFirst().orElse("").strip();
+    }
+}
