@@ -208,6 +208,6 @@ class DefaultsTest {
         assertThat(pull.json().get("error").stringValue()).contains("/api/tags");
         Caller.Reply here = caller.post("/api/pull", "{\"model\":\"%s\"}".formatted(name));
         assertThat(here.status()).isEqualTo(400);
-        assertThat(here.json().get("error").stringValue()).contains(name, "run it");
+        assertThat(here.json().get("error").stringValue()).contains(ScriptedPool.NAME, "run it");
     }
 }
