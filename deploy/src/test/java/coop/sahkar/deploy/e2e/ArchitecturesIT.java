@@ -109,7 +109,7 @@ class ArchitecturesIT {
         pool().publish(file, STAGES, LetterChat.TEMPLATE);
         try (WholeModel whole = new WholeModel(file, scratch)) {
             pool().awaitSpares();
-            LetterChat chat = new LetterChat(pool(), key, whole);
+            LetterChat chat = new LetterChat(pool(), key, whole, rounding(architecture));
             List<String> row = row(architecture);
             shows("chain", row.get(0), () -> chains(chat));
             shows("drafts", row.get(2), () -> drafts(chat));
@@ -165,6 +165,14 @@ class ArchitecturesIT {
                 .withExperts(small.experts(), small.experts())
                 .write(file, Progress.NONE);
         return file;
+    }
+
+    /**
+     * Links and caches round to F16. Gemma 4 does not scale its attention down, so with random
+     * weights that counts ten times as much, also in one process.
+     */
+    private static double rounding(Architecture architecture) {
+        return architecture == Architecture.GEMMA4 ? 0.4 : 0.05;
     }
 
     /** The cells that say yes or no. */

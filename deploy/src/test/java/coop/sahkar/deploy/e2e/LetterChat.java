@@ -22,14 +22,12 @@ final class LetterChat {
     /** Messages stand one behind the other. */
     static final String TEMPLATE = "{% for message in messages %}{{ message.content }}{% endfor %}";
 
-    /** Of a logarithm; links and caches round to F16. */
-    private static final double ROUNDING = 0.05;
-
     private static final int CERTAIN = 100;
 
     private final Http http;
     private final String model;
     private final WholeModel whole;
+    private final double rounding;
 
     /** As far as it has come. */
     static final class Answer {
@@ -59,7 +57,11 @@ final class LetterChat {
         }
     }
 
-    LetterChat(TestPool pool, String key, WholeModel whole) {
+    /**
+     * @param rounding by how much the logarithm of a chance may differ
+     */
+    LetterChat(TestPool pool, String key, WholeModel whole, double rounding) {
+        this.rounding = rounding;
         this.http = new Http(pool.address(), "x-api-key", key, "x-sahkar-progress", "true");
         this.model = pool.model();
         this.whole = whole;
@@ -110,7 +112,7 @@ final class LetterChat {
         assertThat(answer.text).hasSize(request.get("max_tokens").intValue());
         assertThat(answer.logprobs.stream().mapToDouble(Double::doubleValue).toArray())
                 .as("with %d tokens cached, by %s", answer.cached, answer.routes)
-                .containsExactly(whole.logprobs(prompt, answer.text.toString()), within(ROUNDING));
+                .containsExactly(whole.logprobs(prompt, answer.text.toString()), within(rounding));
         return answer;
     }
 }
