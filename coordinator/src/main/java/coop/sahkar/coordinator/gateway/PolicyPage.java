@@ -139,9 +139,8 @@ final class PolicyPage {
         json.put("coordinator", "prompts and answers, as they pass through the one that is asked");
         json.put(
                 "workers",
-                "The worker with the first blocks sees prompt and answer as text. The one with the"
-                        + " last blocks chooses the answer's tokens. Those between see hidden"
-                        + " states, from which text can be guessed.");
+                "Every worker that helps with an answer can read it and its prompt: the first one"
+                        + " as text, the others as token ids.");
         json.put(
                 "address",
                 "only the coordinator that is asked; workers learn a mark of the account");
