@@ -43,7 +43,7 @@ bring() { # for the system $1 the package $2 of version $3 and integrity $4
         without "$1" "npm cannot fetch $2@$3 ($(tail -n 1 "$scratch/said"))"
         return
     fi
-    if [ "$(integrity "$scratch"/*.tgz)" != "$4" ]; then
+    if [ "$4" != - ] && [ "$(integrity "$scratch"/*.tgz)" != "$4" ]; then
         without "$1" "$2@$3 is not what it was"
         rm -f "$scratch"/*.tgz
         return
