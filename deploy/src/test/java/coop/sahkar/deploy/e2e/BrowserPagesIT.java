@@ -36,7 +36,7 @@ class BrowserPagesIT extends InBrowser {
                 HostKey.read(pool().scratch().resolve("coordinator/coordinator")).orElseThrow();
         try (Visitor asha = visitor(1000, 640, ColorScheme.LIGHT)) {
             Page page = asha.page();
-            page.addInitScript("localStorage.setItem('sahkar.key', '" + key + "')");
+            asha.holds(key);
             asha.open("/");
             assertThat(page.locator(".welcome").textContent()).contains(pool().address());
             var field = page.locator(".composer textarea");
@@ -145,7 +145,7 @@ class BrowserPagesIT extends InBrowser {
         String operator = key("dara", "operator");
         try (Visitor dara = visitor(360, 740, ColorScheme.DARK)) {
             Page page = dara.page();
-            page.addInitScript("localStorage.setItem('sahkar.key', '" + operator + "')");
+            dara.holds(operator);
             dara.open("/operate");
             page.getByLabel("Whose").fill("emil");
             page.getByText("Make a key").click();

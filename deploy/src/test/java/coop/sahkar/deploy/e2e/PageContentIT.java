@@ -199,7 +199,7 @@ class PageContentIT extends InBrowser {
                         List.of(known, finding("of_a_later_version", Map.of())));
         try (Visitor dara = visitor(1000, 740, ColorScheme.LIGHT)) {
             Page page = dara.page();
-            page.addInitScript("localStorage.setItem('sahkar.key', 'dara')");
+            dara.holds("dara");
             page.addInitScript("localStorage.setItem('sahkar.language', 'hi')");
             page.route(
                     "**/v1/account",

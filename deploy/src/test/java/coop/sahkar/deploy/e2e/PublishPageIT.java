@@ -45,7 +45,7 @@ class PublishPageIT {
             String key = HostKey.read(scratch.resolve("coordinator/coordinator")).orElseThrow();
             try (Visitor gita = chromium.visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
                 Page page = gita.page();
-                page.addInitScript("localStorage.setItem('sahkar.key', '" + key + "')");
+                gita.holds(key);
                 gita.open("/operate");
                 publish(page, hub.model());
                 page.getByText("Reading it: ").waitFor();

@@ -1,12 +1,17 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import com.microsoft.playwright.Locator;
+import com.microsoft.playwright.Page;
+import com.microsoft.playwright.options.ColorScheme;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
+import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.deploy.judge.Judge;
 import coop.sahkar.deploy.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
@@ -14,13 +19,18 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Workers serve a model that people use in three parts, each held by two of them, and answer as one
  * process with all of it does; also when a worker is killed in the middle of an answer.
  */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class RealModelIT {
     private static final int STAGES = 3;
     private static final int MAX_TOKENS = 32;
@@ -41,14 +51,51 @@ class RealModelIT {
     /** Of the last answer, before a worker is killed. */
     private static final int TOKENS_BEFORE = 12;
 
+    private static final String ANSWER = "li.assistant .markdown";
+    private static final int SOME_LETTERS = 60;
+
+    /** The page's answer is the likeliest one, and does not end before a worker is killed. */
+    private static final String ENDLESS =
+            """
+            const send = fetch;
+            const more = (body) => JSON.stringify({ ...JSON.parse(body), temperature: 0, ignore_eos: true });
+            window.fetch = (url, how) =>
+                send(url, `${url}`.endsWith("/chat/completions") ? { ...how, body: more(how.body) } : how);
+            """;
+
     @TempDir private static Path scratch = Path.of("");
+
+    private Path file;
+    private TestPool pool;
+
+    @BeforeAll
+    void start() throws Exception {
+        file = RealModel.orSkip("answers of a real model");
+        pool = TestPool.serving(scratch, file, STAGES, STAGES);
+    }
+
+    @BeforeEach
+    void revive() throws Exception {
+        for (int i = 1; i <= STAGES; i++) {
+            if (!pool.node("worker-" + i).alive()) {
+                pool.awaitPresent(STAGES - 1);
+                pool.startWorker("worker-" + i);
+            }
+        }
+        pool.awaitPresent(STAGES);
+        pool.awaitSpares();
+    }
+
+    @AfterAll
+    void end() {
+        if (pool != null) {
+            pool.close();
+        }
+    }
 
     @Test
     void answersAreThoseOfTheWholeModel() throws Exception {
-        Path file = RealModel.orSkip("answers of a real model");
-        try (WholeModel whole = new WholeModel(file, scratch);
-                TestPool pool = TestPool.serving(scratch, file, STAGES, STAGES)) {
-            pool.awaitSpares();
+        try (WholeModel whole = new WholeModel(file, scratch)) {
             for (String question : QUESTIONS) {
                 Completion answer =
                         question.equals(QUESTIONS.getLast())
@@ -59,6 +106,46 @@ class RealModelIT {
                 assertThat(verdict.right()).as("%s %s", question, answer.text()).isTrue();
             }
         }
+    }
+
+    @Test
+    void whoReadsInABrowserSeesTheRingMendAndTheTextGoOn() throws Exception {
+        try (WholeModel whole = new WholeModel(file, scratch)) {
+            assumeTrue(whole.chats(), "the model only goes on with texts");
+        }
+        try (Chromium chromium = Chromium.start();
+                Visitor asha = chromium.visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
+            Page page = asha.page();
+            asha.holds(HostKey.read(scratch.resolve("coordinator/coordinator")).orElseThrow());
+            page.addInitScript(ENDLESS);
+            asha.open("/");
+            asha.ask(QUESTIONS.getLast());
+            awaitMoreThan(page, 0);
+
+            Locator machines = page.locator(".stages .machine");
+            String lost = machines.last().textContent();
+            pool.node(lost).kill();
+            page.locator(".mended").first().waitFor();
+            page.waitForCondition(() -> !machines.allTextContents().contains(lost));
+            awaitMoreThan(page, page.locator(ANSWER).textContent().length());
+            page.locator(".composer").getByText("Stop").click();
+
+            assertThat(asha.answer().textContent()).contains("was lost in mid-answer");
+            asha.picture("real-chat");
+            asha.assertFine();
+
+            page.setViewportSize(1000, 860);
+            asha.open("/pool");
+            page.locator(".machines").getByText(lost).waitFor();
+            asha.picture("real-pool");
+        }
+    }
+
+    /** Waits until the answer has some words more than so many letters. */
+    private static void awaitMoreThan(Page page, int letters) {
+        page.waitForCondition(() ->
+                String.join("", page.locator(ANSWER).allTextContents()).length()
+                        > letters + SOME_LETTERS);
     }
 
     private static Verdict judged(WholeModel whole, String question, Completion answer)

@@ -70,6 +70,11 @@ final class Visitor implements AutoCloseable {
         return page;
     }
 
+    /** Has entered that API key on an earlier visit. */
+    void holds(String key) {
+        page.addInitScript("localStorage.setItem('sahkar.key', '" + key + "')");
+    }
+
     /** Opens a page, which must not be wider than the screen. */
     void open(String path) {
         page.navigate(origin + path);
