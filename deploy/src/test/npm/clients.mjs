@@ -387,9 +387,10 @@ const toldToAdd = { ...told, max_tokens: 160, tools: [addTool], tool_choice: { t
 const ANTHROPIC = [
   [MESSAGES, ['messages, usage', 'system: blocks', 'stream'], async () => {
     const system = [{ type: 'text', text: 'Be brief.', cache_control: { type: 'ephemeral' } }];
-    const whole = await anthropic.messages.create({ ...told, system });
-    assert.ok(whole.content[0].text.length > 0);
-    const streamed = await anthropic.messages.stream({ ...told, system }).finalMessage();
+    const whole = await anthropic.messages.create(told);
+    const instructed = await anthropic.messages.create({ ...told, system });
+    assert.ok(instructed.content[0].text.length > 0);
+    const streamed = await anthropic.messages.stream(told).finalMessage();
     assert.equal(streamed.content[0].text, whole.content[0].text);
     assert.equal(streamed.usage.output_tokens, whole.usage.output_tokens);
   }],

@@ -72,6 +72,19 @@ class IdentityTest extends FoundedTest {
     }
 
     @Test
+    void aTokenIsNotSpentWhereNoCertificateCouldBeKept() throws Exception {
+        JoinToken token = token(Role.WORKER, 1);
+        Path unwritable = Files.createDirectories(directory.resolve("a/tls/room/taken"));
+
+        assertThatThrownBy(() -> joining("a").join(token, "w1", List.of()))
+                .hasMessageContaining(directory.resolve("a/tls").toString());
+
+        Files.delete(unwritable);
+        Files.delete(directory.resolve("a/tls/room"));
+        assertThat(joining("a").join(token, "w1", List.of()).name().id()).isEqualTo("w1");
+    }
+
+    @Test
     void whatANodeKeepsNobodyElseCanRead() throws Exception {
         joined("w1");
         try (Stream<Path> files = Files.walk(directory.resolve("w1/tls"))) {

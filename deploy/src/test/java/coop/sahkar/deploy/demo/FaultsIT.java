@@ -33,6 +33,9 @@ class FaultsIT {
         // On a busy machine a stage that stays may be silent for so long that it is taken for lost.
         assertThat(report.get("strikes").valueStream().map(strike -> strike.get("survivorRows")))
                 .anyMatch(rows -> rows.asInt() < FEW_ROWS);
+        if (Boolean.getBoolean("sahkar.campaign")) {
+            assertThat(report.get("survivor_rows_mean").asDouble()).isLessThan(FEW_ROWS);
+        }
         assertThat(report.get("newcomer_rows_mean").asDouble()).isGreaterThan(200);
     }
 

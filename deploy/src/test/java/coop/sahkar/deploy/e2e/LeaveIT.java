@@ -83,8 +83,24 @@ class LeaveIT {
         }
     }
 
+    /** Any two of the three are all the holders of one part. */
     @Test
     @Order(2)
+    void theLastHoldersOfAPartStayUntilAnotherServesIt() throws Exception {
+        List<Node> leavers = List.of(pool().node("worker-1"), pool().node("worker-2"));
+        try (EagerReader reader = EagerReader.start(pool(), unbroken)) {
+            awaitOneMore(reader);
+            for (Node leaver : leavers) {
+                leaver.signal("TERM");
+            }
+            leavers.forEach(LeaveIT::awaitLeft);
+            awaitOneMore(reader);
+        }
+        pool().roomyCrew(STAGES);
+    }
+
+    @Test
+    @Order(3)
     void withSparesTheAnswerGoesOver() throws Exception {
         for (int i = 4; i <= 6; i++) {
             pool().startWorker("worker-" + i);
@@ -152,7 +168,7 @@ class LeaveIT {
     }
 
     @Test
-    @Order(3)
+    @Order(4)
     void drainTellsItFromAnotherTerminal() throws Exception {
         Node worker = pool().node("worker-6");
         Node drain = pool().drain("worker-6");
@@ -167,7 +183,7 @@ class LeaveIT {
     }
 
     @Test
-    @Order(4)
+    @Order(5)
     void aSecondSignalOrTheTimeoutEndsTheWaiting() throws Exception {
         Path folder = Files.createDirectory(scratch.resolve("two"));
         try (TestPool two = TestPool.tight(folder, Distribution.bundledModel(), 2, 2)) {

@@ -39,7 +39,8 @@ class NetworkFaultIT {
     private static final int OTHER_READERS = 3;
 
     /** Each may find one more way that does not work, or be held up by a busy machine. */
-    private static final int MOST_ANSWERS_THAT_NOTICE = 12;
+    private static final int MOST_ANSWERS_THAT_NOTICE =
+            Boolean.getBoolean("sahkar.campaign") ? 3 : 12;
 
     private static final int FIRST_PORT = 7401;
 

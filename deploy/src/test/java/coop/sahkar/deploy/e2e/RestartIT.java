@@ -66,9 +66,10 @@ class RestartIT {
         assertThat(answer()).isEqualTo(answer);
     }
 
+    /** Marathi has digits of its own. */
     @Test
     @Order(2)
-    void aKilledWorkerComesBackWithWhatItHadFetched() throws Exception {
+    void aKilledWorkerComesBackWithWhatItHadFetchedInAnotherLanguage() throws Exception {
         String answer = answer();
         Map<Path, FileTime> files = shardFiles();
         assertThat(files).hasSize(3);
@@ -79,6 +80,10 @@ class RestartIT {
         }
         await().atMost(TestPool.SOON).until(() -> pool().present() == 0);
         assertThat(pool().fails("doctor")).contains("now   Nobody serves blocks");
+        String usual = System.getenv().getOrDefault("SAHKAR_JAVA_OPTS", "");
+        pool().withWorkers(
+                        TestPool.ONE_PART,
+                        Map.of("SAHKAR_JAVA_OPTS", usual + " -Duser.language=mr"));
         for (int i = 1; i <= 3; i++) {
             pool().startWorker("worker-" + i);
         }

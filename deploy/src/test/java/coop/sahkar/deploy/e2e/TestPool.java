@@ -53,7 +53,7 @@ final class TestPool implements AutoCloseable {
     /**
      * It has room for one part of two or three with 2,048 positions, and for no other beside it.
      */
-    private static final String ONE_PART = "38M";
+    static final String ONE_PART = "38M";
 
     private static final PathMatcher PART_FILE =
             FileSystems.getDefault().getPathMatcher("glob:blocks-*.gguf");
