@@ -12,8 +12,6 @@ import java.util.List;
  * asked twice, once with a token for each trip round the ring.
  */
 public final class DraftBench {
-    private static final int ANSWER_TOKENS = 120;
-
     private static final List<String> QUESTIONS =
             List.of(
                     "Tell me a story about a fox.",
@@ -27,6 +25,7 @@ public final class DraftBench {
 
     private final InferenceClient client;
     private final String model;
+    private final int answerTokens;
 
     /**
      * What was measured.
@@ -36,7 +35,8 @@ public final class DraftBench {
      */
     public record Result(Paired speeds, int same) {}
 
-    public DraftBench(InferenceClient client, String model) {
+    public DraftBench(InferenceClient client, String model, int answerTokens) {
+        this.answerTokens = answerTokens;
         this.client = client;
         this.model = model;
     }
@@ -59,7 +59,7 @@ public final class DraftBench {
         GenerationOptions options =
                 GenerationOptions.builder()
                         .temperature(0)
-                        .maxTokens(ANSWER_TOKENS)
+                        .maxTokens(answerTokens)
                         .drafts(drafts)
                         .build();
         return client.complete(

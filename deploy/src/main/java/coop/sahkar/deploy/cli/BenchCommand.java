@@ -54,6 +54,7 @@ import picocli.CommandLine.Option;
             "  sahkar bench --llama /opt/llama.cpp/build/bin",
             "  sahkar bench --delay 25",
             "  sahkar bench --drafts --delay 25",
+            "  sahkar bench --drafts --delay 25 --model large.gguf --draft-model small.gguf",
             "  sahkar bench --planner",
             "  sahkar bench --turns --prompt 400",
             "  sahkar bench --shared --prompt 3000 --model other.gguf --llama-server /opt/llama.cpp/bin/llama-server",
@@ -254,8 +255,11 @@ final class BenchCommand extends Subcommand {
     }
 
     private int answersWithDrafts() throws IOException, InterruptedException {
+        DraftLoad.Questions asked =
+                new DraftLoad.Questions(
+                        drafts.draftModel(file == null), tokens, delayMillis, rounds);
         Map<String, DraftBench.Result> results =
-                drafts.measure(crew(), delayMillis, rounds, this::step);
+                drafts.measure(meaningful(), crew(), asked, this::step);
         writeJson(results);
         if (!"-".equals(json)) {
             out().print(DraftLoad.table(results));
@@ -333,6 +337,7 @@ final class BenchCommand extends Subcommand {
 
     private void check() {
         served.check();
+        drafts.check(file != null);
         if (stages < 1 || stages > MOST_STAGES) {
             throw new CommandFailure(
                     ExitCode.USAGE, "--stages takes a number from 1 to " + MOST_STAGES + ".");

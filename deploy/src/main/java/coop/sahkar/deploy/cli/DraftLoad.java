@@ -8,64 +8,102 @@ import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.governance.Policy;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Option;
 
 /** What {@code sahkar bench --drafts} takes. */
 final class DraftLoad {
-    private static final String FOLDER = "models/sahkar-tiny/";
+    private static final String BUNDLED_DRAFT = "models/sahkar-tiny/sahkar-tiny-draft-F16.gguf";
+    private static final int ANSWER_TOKENS = 120;
 
     /** Until the JVMs have compiled what a token passes through. */
-    private static final int WARM_UP_ROUNDS = 2;
+    private static final int WARM_UP_ROUNDS = 1;
 
     @Option(
             names = "--drafts",
             description =
-                    "Instead of one answer of random weights, measure answers of the bundled model with drafts beside the same without: first with guesses from their own text, then with those of a draft model, too. Drafts are for workers that are far from each other: add --delay 25.")
+                    "Instead of one answer of random weights, measure answers of the bundled model, or of --model, with drafts beside the same without: first with guesses from their own text, then with those of a draft model, too. Drafts are for workers that are far from each other: add --delay 25.")
     private boolean wanted;
+
+    @Option(
+            names = "--draft-model",
+            paramLabel = "FILE.gguf",
+            description =
+                    "With --drafts and --model: a small model with the same tokens, which guesses for it.")
+    private @Nullable Path named;
+
+    /**
+     * How the questions are asked.
+     *
+     * @param tokens of an answer at most; null: as usual
+     * @param delayMillis that each message between two workers takes on its way
+     * @param rounds of all questions
+     */
+    record Questions(
+            Optional<Path> draftModel, @Nullable Integer tokens, int delayMillis, int rounds) {}
 
     boolean wanted() {
         return wanted;
+    }
+
+    void check(boolean modelNamed) {
+        if (named != null && !(wanted && modelNamed)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "--draft-model goes with --drafts and --model.");
+        }
+        if (named != null && !Files.isReadable(named)) {
+            throw new CommandFailure(
+                    ExitCode.USAGE, "%s is no file that can be read.".formatted(named));
+        }
+    }
+
+    /** The bundled model has one of its own. */
+    Optional<Path> draftModel(boolean bundled) {
+        return bundled
+                ? Optional.of(Home.folder().resolve(BUNDLED_DRAFT))
+                : Optional.ofNullable(named);
     }
 
     /**
      * Measures.
      *
      * @param crew at least one worker for each stage
-     * @param delayMillis that each message between two workers takes on its way
-     * @param rounds of all questions
      * @return by what the guesses came from
      */
     Map<String, DraftBench.Result> measure(
-            DemoPool.Crew crew, int delayMillis, int rounds, Consumer<String> steps)
+            Path model, DemoPool.Crew crew, Questions asked, Consumer<String> steps)
             throws InterruptedException {
         Map<String, DraftBench.Result> results = new LinkedHashMap<>();
         try (Lifetime lifetime = new Lifetime()) {
             DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT));
-            pool.serve(
-                    Home.launcher(),
-                    Home.folder().resolve(FOLDER + "sahkar-tiny-Q8_0.gguf"),
-                    crew,
-                    crew.workers(),
-                    steps);
+            pool.serve(Home.launcher(), model, crew, crew.workers(), steps);
             InferenceClient client = lifetime.add(InferenceClient.connect(pool.address()));
-            DraftBench bench = new DraftBench(client, pool.modelId());
+            DraftBench bench =
+                    new DraftBench(
+                            client,
+                            pool.modelId(),
+                            Objects.requireNonNullElse(asked.tokens(), ANSWER_TOKENS));
             steps.accept("warming up");
             var _ = bench.run(WARM_UP_ROUNDS);
-            pool.delay(delayMillis);
+            pool.delay(asked.delayMillis());
             steps.accept("measuring drafts from the text");
-            results.put("from the text", bench.run(rounds));
-            steps.accept("loading the draft model");
-            pool.delay(0);
-            lifetime.add(
-                    DemoDraft.give(
-                            pool, Home.folder().resolve(FOLDER + "sahkar-tiny-draft-F16.gguf")));
-            var _ = bench.run(WARM_UP_ROUNDS);
-            pool.delay(delayMillis);
-            steps.accept("measuring drafts of the draft model, too");
-            results.put("from a draft model, too", bench.run(rounds));
+            results.put("from the text", bench.run(asked.rounds()));
+            if (asked.draftModel().isPresent()) {
+                steps.accept("loading the draft model");
+                pool.delay(0);
+                lifetime.add(DemoDraft.give(pool, asked.draftModel().get()));
+                var _ = bench.run(WARM_UP_ROUNDS);
+                pool.delay(asked.delayMillis());
+                steps.accept("measuring drafts of the draft model, too");
+                results.put("from a draft model, too", bench.run(asked.rounds()));
+            }
             return results;
         } catch (DemoException | InferenceException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);

@@ -31,6 +31,16 @@ class LaboratoryTest {
     }
 
     @Test
+    void aDraftModelGuessesForAModelThatIsNamed() {
+        refused(
+                "--draft-model goes with --drafts and --model.",
+                "bench",
+                "--drafts",
+                "--draft-model",
+                "small.gguf");
+    }
+
+    @Test
     void serversThatComputeNeedOneThatAnswers() {
         refused("--rpc-server goes with --llama-server.", "bench", "--rpc-server", "rpc-server");
     }
