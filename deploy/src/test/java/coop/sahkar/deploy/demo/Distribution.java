@@ -1,14 +1,10 @@
 package coop.sahkar.deploy.demo;
 
 import java.io.IOException;
-import java.net.BindException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 
 /** Runs bin/sahkar as it was built, for tests. */
@@ -17,10 +13,6 @@ public final class Distribution {
     public record Run(int exitCode, String out, String err) {}
 
     private static final int LIMIT_SECONDS = 600;
-
-    private static final int FIRST_PORT = 12_000;
-    private static final int END_OF_PORTS = 32_000;
-    private static final int MOST_TRIES = 100;
 
     private static final String JAVA_OPTIONS = "SAHKAR_JAVA_OPTS";
 
@@ -72,19 +64,6 @@ public final class Distribution {
         builder.environment().put("HOME", scratch.toString());
         builder.environment().put("JAVA_HOME", System.getProperty("java.home"));
         return builder;
-    }
-
-    /** One that nobody listens on, and that nobody is given who asks for any. */
-    public static int freePort(String host) throws IOException {
-        for (int i = 0; i < MOST_TRIES; i++) {
-            int port = ThreadLocalRandom.current().nextInt(FIRST_PORT, END_OF_PORTS);
-            try (ServerSocket _ = new ServerSocket(port, 1, InetAddress.getByName(host))) {
-                return port;
-            } catch (BindException taken) {
-                // The next one will do.
-            }
-        }
-        throw new IOException("no port is free");
     }
 
     /** Where it was built. */

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.proto.v1.GroupReply;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -38,7 +39,7 @@ class NewcomerIT {
                         NodeProcess.coordinator(
                                 Distribution.launcher(),
                                 "c2",
-                                LOCAL + ":" + Distribution.freePort(LOCAL),
+                                LOCAL + ":" + FreePort.pick(LOCAL),
                                 LOCAL + ":0",
                                 pool.gateways().getFirst(),
                                 folder,

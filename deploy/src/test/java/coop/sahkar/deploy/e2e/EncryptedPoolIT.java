@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
 import java.net.Inet4Address;
@@ -64,7 +65,7 @@ class EncryptedPoolIT {
     }
 
     private String freePort() throws IOException {
-        return host + ":" + Distribution.freePort(host);
+        return host + ":" + FreePort.pick(host);
     }
 
     private Member member(String name) throws IOException {
@@ -269,12 +270,13 @@ class EncryptedPoolIT {
     /** The lead is handed on, and a coordinator that is removed ends. */
     private void cluster(Member first, Path last) {
         for (String next : List.of("c2", "c1")) {
-            operated(first, "coordinator", "transfer", next);
+            // A hand-over has two seconds; on a busy machine it is asked for again.
             await().atMost(TestPool.SOON)
-                    .until(() ->
-                            operated(first, "coordinator", "status")
-                                    .lines()
-                                    .anyMatch(line -> line.matches(next + " +leads.*")));
+                    .untilAsserted(() -> {
+                        operated(first, "coordinator", "transfer", next);
+                        assertThat(operated(first, "coordinator", "status").lines())
+                                .anyMatch(line -> line.matches(next + " +leads.*"));
+                    });
         }
         operated(first, "coordinator", "remove", "c3");
         awaitSaid(last, "was removed");

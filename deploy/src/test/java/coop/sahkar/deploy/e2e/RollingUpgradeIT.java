@@ -8,6 +8,7 @@ import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;
@@ -59,8 +60,8 @@ class RollingUpgradeIT {
         Machine(String id, Distribution sahkar) throws IOException {
             this.id = id;
             this.sahkar = sahkar;
-            this.gateway = "127.0.0.1:" + Distribution.freePort("127.0.0.1");
-            this.log = "127.0.0.1:" + Distribution.freePort("127.0.0.1");
+            this.gateway = "127.0.0.1:" + FreePort.pick("127.0.0.1");
+            this.log = "127.0.0.1:" + FreePort.pick("127.0.0.1");
             this.channel = TestPool.open(gateway);
         }
 

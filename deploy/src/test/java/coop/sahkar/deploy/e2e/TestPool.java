@@ -7,6 +7,7 @@ import coop.sahkar.client.ModelInfo;
 import coop.sahkar.deploy.cli.ExitCode;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.PoolStatusRequest;
@@ -82,8 +83,8 @@ final class TestPool implements AutoCloseable {
         this.scratch = scratch;
         this.host = host;
         this.sahkar = sahkar;
-        this.port = Distribution.freePort(host);
-        this.raftPort = Distribution.freePort(LOOPBACK);
+        this.port = FreePort.pick(host);
+        this.raftPort = FreePort.pick(LOOPBACK);
         this.channel = open(address());
         this.client = InferenceClient.connect(address());
         Runtime.getRuntime().addShutdownHook(lastResort);
