@@ -211,7 +211,8 @@ public final class RaftMembers {
         while (!view().leaderId().equals(id)) {
             if (System.nanoTime() > end) {
                 throw new LogUnavailableException(
-                        "%s was asked to lead and does not yet: see who does".formatted(id));
+                        id
+                                + " was asked to lead and does not yet; 'sahkar coordinator status' says who does, and it may be asked again");
             }
             LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MILLIS));
         }

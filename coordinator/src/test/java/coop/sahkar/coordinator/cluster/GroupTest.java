@@ -68,9 +68,11 @@ class GroupTest {
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("choose another --id");
 
-        GroupReply led =
-                ask("c", stub -> stub.transfer(TransferRequest.newBuilder().setId("b").build()));
-        assertThat(led.getLeaderId()).isEqualTo("b");
+        TransferRequest toB = TransferRequest.newBuilder().setId("b").build();
+        await("a hand-over for which the machine has time")
+                .atMost(PATIENCE)
+                .ignoreExceptions()
+                .until(() -> ask("c", stub -> stub.transfer(toB)).getLeaderId().equals("b"));
 
         stop("b");
         await().atMost(PATIENCE).until(() -> List.of("a", "c").contains(leader("a")));
