@@ -82,8 +82,11 @@ class PageContentIT extends InBrowser {
             page.getByText("Copy").last().click();
             page.getByText("Copied").waitFor();
 
-            // More text comes while she reads the beginning.
+            // More text comes while she reads the beginning. A page hears of scrolling a frame
+            // later.
             page.evaluate("scrollTo(0, 100)");
+            page.evaluate(
+                    "new Promise((go) => requestAnimationFrame(() => requestAnimationFrame(go)))");
             page.evaluate(
                     """
                     async () => {
