@@ -25,15 +25,16 @@ import org.jspecify.annotations.Nullable;
  * delivered, the workers to avoid, and the rules for another try. No I/O and no clock; owned by one
  * thread.
  *
- * <p>The rules: at most {@link #MAX_ATTEMPTS} heads in a row are tried from which no token comes. A
- * lost worker is avoided for a while. A route that cannot be drawn is looked for again until the
- * time for finding a spare is over, or, where the pool is on its way to serve the model again, that
- * for healing. A head that found no route for itself has spent the first of these; from then on
- * another may have the session. A first request that finds no route, or only full workers, is
- * refused at once.
+ * <p>The rules: while no token comes, a generation may lose {@link #MAX_ATTEMPTS} workers, since it
+ * may be what kills them. The same ones are tried again until the time for healing is over: a
+ * machine that is busy, or changes its parts, fails several tries within a moment. A lost worker is
+ * avoided for a while. A route that cannot be drawn is looked for again until the time for finding
+ * a spare is over, or, where the pool is on its way to serve the model again, that for healing. A
+ * head that found no route for itself has spent the first of these; from then on another may have
+ * the session. A first request that finds no route, or only full workers, is refused at once.
  */
 public final class ResumePlan {
-    /** Heads tried in a row from which no token comes. */
+    /** Workers lost in a row while no token comes; also how many tries need no pause. */
     static final int MAX_ATTEMPTS = 3;
 
     /** Repairs of one head that may have gone unheard when it is lost. */
@@ -65,12 +66,14 @@ public final class ResumePlan {
 
     private final Patience patience;
     private final TreeMap<String, Long> lostAtMillis = new TreeMap<>();
+    private final Set<String> lostSinceToken = new TreeSet<>();
     private final List<Integer> committed = new ArrayList<>();
     private @Nullable Ticket ticket;
     private @Nullable Problem loss;
     private long deliveredBytes;
     private long lossMillis;
-    private int attempts;
+    private long firstFailureMillis;
+    private int failures;
     private int turn;
     private int unheardRepairs = UNHEARD_REPAIRS;
     private int pauseMillis;
@@ -173,7 +176,6 @@ public final class ResumePlan {
         turn = ticket == null ? route.epoch() : turn;
         ticket = route;
         unheardRepairs = UNHEARD_REPAIRS;
-        attempts++;
         headWithoutSpare = false;
         promptTokens = -1;
         heardTokens = false;
@@ -241,7 +243,8 @@ public final class ResumePlan {
             return new Taken.Breach("sent more tokens than its ticket allows");
         }
         heardTokens = true;
-        attempts = 1;
+        failures = 0;
+        lostSinceToken.clear();
         committed.addAll(delta.getTokensList());
         deliveredBytes += delta.getText().getBytes(StandardCharsets.UTF_8).length;
         return new Taken.Pass(event);
@@ -268,7 +271,22 @@ public final class ResumePlan {
         lossMillis = nowMillis;
         lostAtMillis.put(worker, nowMillis);
         pauseMillis = patience.pauseMillis();
-        return attempts >= MAX_ATTEMPTS ? new Next.GiveUp(problem) : new Next.TryAgain(0);
+        boolean full = problem.kind() == Problem.Kind.OVERLOADED;
+        boolean forTheQueue = full && !hasTokens(); // which has a patience of its own
+        if (failures++ == 0 || forTheQueue) {
+            firstFailureMillis = nowMillis;
+        }
+        if (!full) {
+            lostSinceToken.add(worker);
+        }
+        if (failures < MAX_ATTEMPTS) {
+            return new Next.TryAgain(0);
+        }
+        boolean hopeless =
+                lostSinceToken.size() >= MAX_ATTEMPTS
+                        || forTheQueue
+                        || nowMillis - firstFailureMillis >= patience.healingMillis();
+        return hopeless ? new Next.GiveUp(problem) : new Next.TryAgain(MAX_PAUSE_MILLIS);
     }
 
     /**

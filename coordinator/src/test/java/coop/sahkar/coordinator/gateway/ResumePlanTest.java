@@ -57,6 +57,32 @@ class ResumePlanTest {
         assertThat(plan.failed(lost(), "w3", 3)).isEqualTo(new Next.GiveUp(lost()));
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"WORKER_LOST", "OVERLOADED"})
+    void aWorkerThatFailsAgainAndAgainIsTriedWhileThePoolMayHeal(Problem.Kind kind) {
+        Problem problem = Problem.of(kind, "not now");
+        plan.drawn(ticket(1));
+        plan.take(started());
+        plan.take(delta(7, "a", 1));
+        for (int second = 0; second < 60; second++) {
+            assertThat(plan.failed(problem, "w1", 5_000 + 1_000L * second))
+                    .isEqualTo(new Next.TryAgain(second < 2 ? 0 : ResumePlan.MAX_PAUSE_MILLIS));
+            plan.drawn(ticket(2 + second));
+        }
+        assertThat(plan.failed(problem, "w1", 65_000)).isEqualTo(new Next.GiveUp(problem));
+    }
+
+    @Test
+    void aRequestThatFindsOnlyFullWorkersIsGivenBackToTheQueue() {
+        Problem full = Problem.of(Problem.Kind.OVERLOADED, "full");
+        for (int epoch = 1; epoch < ResumePlan.MAX_ATTEMPTS; epoch++) {
+            plan.drawn(ticket(epoch));
+            assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Next.TryAgain(0));
+        }
+        plan.drawn(ticket(3));
+        assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Next.GiveUp(full));
+    }
+
     @Test
     void aLostWorkerMayComeBack() {
         plan.drawn(ticket(1));

@@ -92,8 +92,8 @@ final class Admission {
     private Problem leaving(RouteStage self) {
         return new Problem(
                 Problem.Kind.OVERLOADED,
-                "Worker %s is leaving and takes no new sessions. Another route may have room."
-                        .formatted(self.workerId()),
+                "Worker %s is giving up blocks %s and takes no new sessions for them."
+                        .formatted(self.workerId(), self.span()),
                 "",
                 limits.retryAfterMillis());
     }

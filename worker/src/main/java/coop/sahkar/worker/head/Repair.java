@@ -119,7 +119,7 @@ public final class Repair {
 
     /**
      * A worker is lost to the route. If it is the head's own, which is another stage of it too,
-     * only another head can go on.
+     * only another head can go on, and none of the time for finding one is spent.
      */
     public Step lost(String workerId, Problem what, long nowNanos) {
         lostNanos.put(workerId, nowNanos);
@@ -127,10 +127,7 @@ public final class Repair {
             return REST;
         }
         begin(workerId, what, nowNanos);
-        if (isHead(workerId)) {
-            return giveUp(what, true);
-        }
-        if (++fruitless > FRUITLESS_REPAIRS) {
+        if (isHead(workerId) || ++fruitless > FRUITLESS_REPAIRS) {
             return giveUp(what, false);
         }
         if (wish) {

@@ -292,7 +292,7 @@ class RingFaultTest {
         ring.settle();
         assertThat(sink.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
         assertThat(late.problem).isNotNull();
-        assertThat(late.problem.message()).contains("w1 is leaving");
+        assertThat(late.problem.message()).contains("w1 is giving up blocks");
         GenerationRingTest.assertAllFree(ring);
     }
 

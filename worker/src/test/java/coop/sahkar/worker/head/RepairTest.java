@@ -121,6 +121,12 @@ class RepairTest {
     }
 
     @Test
+    void aHeadThatLosesItsOwnWorkerLeavesTheWholeSearchToTheGateway() {
+        String own = FIRST.ticket().head().workerId();
+        assertThat(repair.lost(own, LOST, 0)).isEqualTo(new Repair.GiveUp(LOST, own, false));
+    }
+
+    @Test
     void aCoordinatorThatDoesNotAnswerKnowsOfNone() {
         repair.lost("w1", LOST, 0);
         assertThat(repair.look(Repair.ANSWER_NANOS - 1)).isEqualTo(new Repair.Rest());
