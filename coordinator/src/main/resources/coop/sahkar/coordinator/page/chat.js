@@ -72,6 +72,10 @@ function useChosen() {
   return [chosen, choose];
 }
 
+function nearEnd() {
+  return scrollY + innerHeight >= document.documentElement.scrollHeight - NEAR_END;
+}
+
 /**
  * Follows the text while the reader is at its end, and leaves alone whoever reads further up.
  * @param {unknown} shown what, when it changes, may have made the page longer
@@ -84,15 +88,17 @@ function useEnd(shown, id, hidden) {
   const seen = useRef(false);
   seen.current = !hidden;
   const [away, setAway] = useState(false);
-  const end = () => scrollTo({ top: document.documentElement.scrollHeight });
+  const end = () => {
+    scrollTo({ top: document.documentElement.scrollHeight });
+    place.current = scrollY;
+  };
   useEffect(() => {
     const look = () => {
       if (!seen.current) {
         return;
       }
       place.current = scrollY;
-      const { scrollHeight } = document.documentElement;
-      atEnd.current = scrollY + innerHeight >= scrollHeight - NEAR_END;
+      atEnd.current = nearEnd();
       setAway(!atEnd.current);
     };
     addEventListener("scroll", look, { passive: true });
@@ -100,12 +106,20 @@ function useEnd(shown, id, hidden) {
   }, []);
   useLayoutEffect(() => {
     atEnd.current = true;
+    place.current = 0;
   }, [id]);
   useLayoutEffect(() => {
     if (atEnd.current && seen.current) {
       end();
     }
-  }, [shown, hidden]);
+  }, [hidden]);
+  useLayoutEffect(() => {
+    // Scrolling is told a frame later: the reader may have gone up already.
+    const left = scrollY < place.current - NEAR_END && !nearEnd();
+    if (atEnd.current && seen.current && !left) {
+      end();
+    }
+  }, [shown]);
   useLayoutEffect(() => {
     if (!hidden && !atEnd.current) {
       scrollTo({ top: place.current });

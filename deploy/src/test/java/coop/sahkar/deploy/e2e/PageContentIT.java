@@ -82,11 +82,7 @@ class PageContentIT extends InBrowser {
             page.getByText("Copy").last().click();
             page.getByText("Copied").waitFor();
 
-            // More text comes while she reads the beginning. A page hears of scrolling a frame
-            // later.
-            page.evaluate("scrollTo(0, 100)");
-            page.evaluate(
-                    "new Promise((go) => requestAnimationFrame(() => requestAnimationFrame(go)))");
+            // More text comes in the very frame in which she goes back to the beginning.
             page.evaluate(
                     """
                     async () => {
@@ -95,6 +91,7 @@ class PageContentIT extends InBrowser {
                       const chat = chats.all[0];
                       const last = chat.messages.at(-1);
                       const longer = { ...last, text: last.text + "\\n\\nand more" };
+                      scrollTo(0, 100);
                       chats.put({ ...chat, messages: [...chat.messages.slice(0, -1), longer] });
                     }
                     """);
