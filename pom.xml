@@ -35,6 +35,8 @@
         <test.compiler>-XX:TieredStopAtLevel=1</test.compiler>
         <!-- How many classes of tests run at a time: most of what they do is waiting. -->
         <test.together>4</test.together>
+        <!-- The same where each may start a pool of processes: more only starve each other. -->
+        <test.pools>3</test.pools>
         <test.parallel>
             junit.jupiter.execution.parallel.enabled = true
             junit.jupiter.execution.parallel.mode.default = same_thread
@@ -352,6 +354,7 @@
             <properties>
                 <campaign>true</campaign>
                 <test.together>1</test.together>
+                <test.pools>1</test.pools>
                 <test.compiler>-XX:TieredStopAtLevel=4</test.compiler>
             </properties>
         </profile>

@@ -14,6 +14,7 @@
     <properties>
         <!-- ./sahkar needs the folder only. -->
         <sahkar.withoutArchive>false</sahkar.withoutArchive>
+        <test.together>${test.pools}</test.together>
     </properties>
 
     <dependencies>
@@ -141,8 +142,8 @@
                 <groupId>org.apache.maven.plugins</groupId>
                 <artifactId>maven-surefire-plugin</artifactId>
                 <configuration>
-                    <!-- Simulations run long enough for the second compiler. -->
-                    <argLine>${test.jvm.args} -XX:TieredStopAtLevel=4</argLine>
+                    <!-- Simulations run long enough for the second compiler, and several at a time. -->
+                    <argLine>${test.jvm.args} -XX:TieredStopAtLevel=4 -Xmx1g</argLine>
                 </configuration>
             </plugin>
             <plugin>

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.deploy.e2e.CampaignOnly;
 import coop.sahkar.deploy.network.SmallInternet;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -11,7 +12,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
@@ -41,10 +41,7 @@ class FaultsIT {
 
     /** {@code NetworkFaultIT} cuts links, too. */
     @Test
-    @EnabledIfSystemProperty(
-            named = "sahkar.campaign",
-            matches = "true",
-            disabledReason = "only with -Pcampaign")
+    @CampaignOnly
     void answersOutliveLinksThatAreCutOneWay() throws Exception {
         Optional<String> obstacle = SmallInternet.obstacle();
         assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());

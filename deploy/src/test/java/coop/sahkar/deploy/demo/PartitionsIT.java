@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.deploy.bench.PartitionBench;
 import coop.sahkar.deploy.bench.PartitionReport;
+import coop.sahkar.deploy.e2e.CampaignOnly;
 import coop.sahkar.deploy.e2e.NetworksHere;
 import coop.sahkar.deploy.network.SmallInternet;
 import java.time.Duration;
@@ -14,6 +15,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** Three coordinators on machines of their own, between which the network breaks. */
+@CampaignOnly
 class PartitionsIT {
     private static final int CLIENTS = 12;
 

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.demo;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.deploy.e2e.CampaignOnly;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.DirectoryStream;
@@ -17,6 +18,7 @@ class StartRecorderIT {
     @TempDir private Path scratch = Path.of("");
 
     @Test
+    @CampaignOnly
     void damagedRecordsDoNoHarm() throws Exception {
         Distribution sahkar = new Distribution(scratch);
         assertThat(sahkar.run("prepare").exitCode()).isZero();

@@ -37,8 +37,8 @@ import tools.jackson.databind.node.ObjectNode;
 
 /**
  * A model of each architecture is published to three worker processes, and does there what the
- * table in {@code docs/models.md} says. The campaign tries all; other runs one with a window, one
- * with a block that only predicts, and a hybrid, or those of {@code -Dsahkar.test.architectures}.
+ * table in {@code docs/models.md} says. The campaign tries all; other runs one with a window and
+ * experts, or those of {@code -Dsahkar.test.architectures}.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class ArchitecturesIT {
@@ -63,7 +63,7 @@ class ArchitecturesIT {
     private int kills;
 
     static Stream<Architecture> architectures() {
-        String usual = Boolean.getBoolean("sahkar.campaign") ? "all" : "gpt-oss,glm4moe,lfm2";
+        String usual = Boolean.getBoolean("sahkar.campaign") ? "all" : "gpt-oss";
         List<String> named =
                 List.of(System.getProperty("sahkar.test.architectures", usual).split(","));
         return Arrays.stream(Architecture.values())
@@ -124,6 +124,7 @@ class ArchitecturesIT {
 
     /** llama.cpp loads no model with so many, so they stand in its block that only predicts. */
     @Test
+    @CampaignOnly
     void workersHoldTwoPartsOfAModelOfSixtyThousandTensors() throws Exception {
         Path many = scratch.resolve("many.gguf");
         try (GgufFile file = GgufFile.open(written(Architecture.GLM4MOE))) {

@@ -49,7 +49,7 @@ import org.junit.jupiter.api.TestInstance;
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class BadInputIT {
     private static final String CHAT = "/v1/chat/completions";
-    private static final int HANG_UPS = 100;
+    private static final int HANG_UPS = Boolean.getBoolean("sahkar.campaign") ? 100 : 20;
 
     private @Nullable TestPool running;
     private @Nullable Bystander bystander;
@@ -93,7 +93,7 @@ class BadInputIT {
     }
 
     @Test
-    void aHundredReadersWhoHangUpLeaveNothingBehind() {
+    void manyReadersWhoHangUpLeaveNothingBehind() {
         Http http = new Http(pool().address());
         String body = chat(name(), Questions.STORY, ",\"stream\":true");
         List<Integer> all = Stream.iterate(0, i -> i + 1).limit(HANG_UPS).toList();

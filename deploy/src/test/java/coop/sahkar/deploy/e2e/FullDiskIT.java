@@ -84,6 +84,7 @@ class FullDiskIT {
     }
 
     @Test
+    @CampaignOnly
     void aCoordinatorWithoutRoomSaysSoAndEndsAndLosesNothing() throws Exception {
         Path data = scratch.resolve("coordinator");
         try (SmallDisk disk = SmallDisk.mount(data, COORDINATOR_KILOBYTES);

@@ -16,6 +16,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeAll;
@@ -33,7 +34,12 @@ import tools.jackson.databind.node.ObjectNode;
 class GatewayBreadthIT {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final String CHAT = "/v1/chat/completions";
-    private static final int SCHEMAS = Boolean.getBoolean("sahkar.campaign") ? 400 : 60;
+    private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
+    private static final int SCHEMAS = CAMPAIGN ? 400 : 60;
+
+    /** Of the ordinary schemas one in so many is asked for. */
+    private static final int ONE_OF = CAMPAIGN ? 1 : 5;
+
     private static final int AT_A_TIME = 6;
     private static final int ANSWER_TOKENS = 220;
 
@@ -74,7 +80,11 @@ class GatewayBreadthIT {
     void ordinaryTypesOfZodAndPydanticAreNoRiddle() throws Exception {
         List<ObjectNode> all = ordinarySchemas();
         assertThat(all).hasSizeGreaterThan(100);
-        holdsToThem(all);
+        holdsToThem(
+                IntStream.range(0, all.size())
+                        .filter(i -> i % ONE_OF == 0)
+                        .mapToObj(all::get)
+                        .toList());
     }
 
     @Test

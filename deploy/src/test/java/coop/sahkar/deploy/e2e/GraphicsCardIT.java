@@ -60,6 +60,7 @@ class GraphicsCardIT {
 
     /** Its driver throws what nobody can catch: the worker begins anew, with its processor. */
     @Test
+    @CampaignOnly
     void aDriverThatFailsCostsAPause() throws Exception {
         Path lost = scratch.resolve("lost");
         Path driver = driver();

@@ -55,6 +55,7 @@ class HubIT {
     }
 
     @Test
+    @CampaignOnly
     void servesAModelThatNobodyHasRoomForThoughAllAreKilledWhileTheyFetchIt() throws Exception {
         Path file = Files.createDirectory(scratch.resolve("hub")).resolve("large-Q8_0.gguf");
         model().write(file, Progress.NONE);

@@ -24,7 +24,6 @@ import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestMethodOrder;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
@@ -37,6 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
 class LeaveIT {
     private static final int PIECES_BEFORE = 10;
     private static final int STAGES = 3;
+    private static final int LEAVERS = Boolean.getBoolean("sahkar.campaign") ? STAGES : 1;
     private static final String WAITING = "Leaving: handing over ";
     private static final int READERS = 4;
     private static final int FEW_ROWS = 8;
@@ -64,7 +64,7 @@ class LeaveIT {
     @Test
     @Order(1)
     void whoeverLeavesIsReplacedBeforeAnyReaderNotices() throws Exception {
-        for (int stage = 0; stage < STAGES; stage++) {
+        for (int stage = 0; stage < LEAVERS; stage++) {
             try (EagerReader one = EagerReader.start(pool(), unbroken);
                     EagerReader two = EagerReader.start(pool(), unbroken)) {
                 awaitOneMore(one, two);
@@ -84,15 +84,9 @@ class LeaveIT {
         }
     }
 
-    /**
-     * Any two of the three are all the holders of one part. It fails now and then: while the one
-     * that stays changes its parts, a new request may be refused as overloaded.
-     */
+    /** Any two of the three are all the holders of one part. */
     @Test
-    @EnabledIfSystemProperty(
-            named = "sahkar.campaign",
-            matches = "true",
-            disabledReason = "only with -Pcampaign")
+    @CampaignOnly
     @Order(2)
     void theLastHoldersOfAPartStayUntilAnotherServesIt() throws Exception {
         List<Node> leavers = List.of(pool().node("worker-1"), pool().node("worker-2"));
@@ -110,6 +104,7 @@ class LeaveIT {
 
     @Test
     @Order(3)
+    @CampaignOnly
     void withSparesTheAnswerGoesOver() throws Exception {
         for (int i = 4; i <= 6; i++) {
             pool().startWorker("worker-" + i);
@@ -179,13 +174,13 @@ class LeaveIT {
     @Test
     @Order(4)
     void drainTellsItFromAnotherTerminal() throws Exception {
-        Node worker = pool().node("worker-6");
-        Node drain = pool().drain("worker-6");
+        Node worker = pool().node("worker-3");
+        Node drain = pool().drain("worker-3");
         await().atMost(TestPool.SOON).until(() -> !drain.alive());
         assertThat(drain.exitCode()).as(drain.output()).isZero();
         assertThat(drain.output()).contains("It has left");
         awaitLeft(worker);
-        Node again = pool().drain("worker-6");
+        Node again = pool().drain("worker-3");
         await().atMost(TestPool.SOON).until(() -> !again.alive());
         assertThat(again.exitCode()).isNotZero();
         assertThat(again.output()).contains("No worker runs on the data folder");
@@ -193,6 +188,7 @@ class LeaveIT {
 
     @Test
     @Order(5)
+    @CampaignOnly
     void aSecondSignalOrTheTimeoutEndsTheWaiting() throws Exception {
         Path folder = Files.createDirectory(scratch.resolve("two"));
         try (TestPool two = TestPool.tight(folder, Distribution.bundledModel(), 2, 2)) {

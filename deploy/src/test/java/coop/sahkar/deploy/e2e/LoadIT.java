@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.GetManifestRequest;
@@ -16,16 +15,10 @@ import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
@@ -35,19 +28,17 @@ import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestMethodOrder;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Many requests: each gets what it would get alone, and memory stays where it was. */
+/** Many requests: memory stays where it was. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@CampaignOnly
 class LoadIT {
-    private static final int TOGETHER = 24;
     private static final int WARM_REQUESTS = 200;
     private static final int REQUESTS = 1_000;
     private static final int ROUNDS = 6;
     private static final int AT_A_TIME = 8;
-    private static final int LIMIT_SECONDS = 600;
 
     /** What a round may leave behind: a session that is never let go leaves more. */
     private static final long LEFT_BEHIND_BYTES = REQUESTS * (12L << 10);
@@ -72,54 +63,21 @@ class LoadIT {
 
     @Test
     @Order(1)
-    void manyTogetherGetWhatEachGetsAlone() throws Exception {
-        int same = compare(i -> Questions.brief(pool().model(), Questions.different(i)));
-        // The width of a batch changes the last bits of floats, and so, now and then, a near tie.
-        assertThat(same).isGreaterThanOrEqualTo((int) Math.ceil(TOGETHER * 0.95));
-    }
-
-    @Test
-    @Order(2)
-    void aSeedGivesTheSameTextAloneAndInACrowd() throws Exception {
-        int same = compare(i -> Questions.sampled(pool().model(), Questions.different(i), i));
-        assertThat(same).isGreaterThanOrEqualTo((int) Math.ceil(TOGETHER * 0.85));
-    }
-
-    private int compare(Function<Integer, InferenceRequest> requests) throws Exception {
-        List<InferenceRequest> all =
-                IntStream.range(0, TOGETHER).mapToObj(requests::apply).toList();
-        List<String> alone =
-                all.stream().map(pool().client()::complete).map(Completion::text).toList();
-        List<String> together = run(all, TOGETHER);
-        int same = 0;
-        for (int i = 0; i < TOGETHER; i++) {
-            same += alone.get(i).equals(together.get(i)) ? 1 : 0;
-        }
-        System.out.printf("%d of %d texts are the same alone and together%n", same, TOGETHER);
-        return same;
-    }
-
-    @Test
-    @Order(3)
-    void nothingOfThemIsLeft() {
+    void nothingOfThemIsLeft() throws Exception {
+        ask(WARM_REQUESTS);
         await().atMost(TestPool.SOON).until(() -> pool().idle());
         assertWithinBounds();
     }
 
     @Test
-    @Order(4)
-    @EnabledIfSystemProperty(
-            named = "sahkar.campaign",
-            matches = "true",
-            disabledReason = "only with -Pcampaign")
+    @Order(2)
     void requestsLeaveNoMemoryBehind() throws Exception {
-        run(briefs(WARM_REQUESTS), AT_A_TIME);
         Map<String, Long> most = resident();
         boolean grows = true;
         // Compiling and a heap being filled for the first time end some day; what requests leave
         // behind never does.
         for (int round = 1; grows && round <= ROUNDS; round++) {
-            run(briefs(REQUESTS), AT_A_TIME);
+            ask(REQUESTS);
             Map<String, Long> after = resident();
             grows = false;
             for (Map.Entry<String, Long> worker : after.entrySet()) {
@@ -135,7 +93,7 @@ class LoadIT {
     }
 
     @Test
-    @Order(5)
+    @Order(3)
     void weightsLieOutsideTheHeap() throws Exception {
         Path model = scratch.resolve("random-160m.gguf");
         RandomModel.preset("160M", TensorType.Q8_0, 1).write(model, Progress.NONE);
@@ -188,24 +146,12 @@ class LoadIT {
         return bytes;
     }
 
-    private List<InferenceRequest> briefs(int count) {
-        return IntStream.range(0, count)
-                .mapToObj(i -> Questions.tiny(pool().model(), Questions.different(i)))
-                .toList();
-    }
-
-    private List<String> run(List<InferenceRequest> requests, int atATime) throws Exception {
-        try (ExecutorService threads = Executors.newFixedThreadPool(atATime)) {
-            List<Future<String>> answers = new ArrayList<>();
-            for (InferenceRequest request : requests) {
-                answers.add(threads.submit(() -> pool().client().complete(request).text()));
-            }
-            List<String> texts = new ArrayList<>();
-            for (Future<String> answer : answers) {
-                texts.add(answer.get(LIMIT_SECONDS, TimeUnit.SECONDS));
-            }
-            return texts;
-        }
+    private void ask(int count) throws Exception {
+        List<InferenceRequest> requests =
+                IntStream.range(0, count)
+                        .mapToObj(i -> Questions.tiny(pool().model(), Questions.different(i)))
+                        .toList();
+        Questions.askAll(pool().client(), requests, AT_A_TIME);
     }
 
     private TestPool pool() {

@@ -30,7 +30,6 @@ import java.util.Objects;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
@@ -41,10 +40,7 @@ import org.junit.jupiter.api.io.TempDir;
  * <p>{@code -Dsahkar.misfortunes.minutes} says for how long, {@code -Dsahkar.misfortunes.seed}
  * repeats what was drawn.
  */
-@EnabledIfSystemProperty(
-        named = "sahkar.campaign",
-        matches = "true",
-        disabledReason = "only with -Pcampaign")
+@CampaignOnly
 class MisfortunesIT {
     private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 60);
     private static final long SEED =

@@ -29,18 +29,17 @@ import org.junit.jupiter.api.io.TempDir;
  * pulled, packets vanish in one direction, bytes take their time; and processes are killed and
  * stopped there, too. The reader gets the whole answer, each token once, after a bounded pause.
  */
+@CampaignOnly
 class NetworkFaultIT {
     /** At whose cables, and on whose way to the next stage, each fault is tried. */
-    private static final List<Integer> STAGES =
-            Boolean.getBoolean("sahkar.campaign") ? List.of(0, 1, 2) : List.of(1);
+    private static final List<Integer> STAGES = List.of(0, 1, 2);
 
     private static final int PIECES_BEFORE = 10;
     private static final long DELAY_MILLIS = 25;
     private static final int OTHER_READERS = 3;
 
-    /** Each may find one more way that does not work, or be held up by a busy machine. */
-    private static final int MOST_ANSWERS_THAT_NOTICE =
-            Boolean.getBoolean("sahkar.campaign") ? 3 : 12;
+    /** Each may find one more way that does not work. */
+    private static final int MOST_ANSWERS_THAT_NOTICE = 3;
 
     private static final int FIRST_PORT = 7401;
 

@@ -1,9 +1,14 @@
 package coop.sahkar.deploy.e2e;
 
 import coop.sahkar.client.GenerationOptions;
+import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 
 /** What tests ask of the bundled model. */
 final class Questions {
@@ -51,6 +56,7 @@ final class Questions {
                                 .temperature(0.9)
                                 .seed(seed)
                                 .maxTokens(SAMPLED_TOKENS)
+                                .timeout(TestPool.SOON)
                                 .build());
     }
 
@@ -66,6 +72,22 @@ final class Questions {
         return number % 2 == 0
                 ? "Count from %d to %d.".formatted(number % 7, number % 7 + 6)
                 : "Say: %s likes the turtle %d.".formatted(name, number % 10);
+    }
+
+    /** The texts of answers of which so many are asked for at a time. */
+    static List<String> askAll(InferenceClient client, List<InferenceRequest> requests, int atATime)
+            throws Exception {
+        try (ExecutorService threads = Executors.newFixedThreadPool(atATime)) {
+            List<Future<String>> answers = new ArrayList<>();
+            for (InferenceRequest request : requests) {
+                answers.add(threads.submit(() -> client.complete(request).text()));
+            }
+            List<String> texts = new ArrayList<>();
+            for (Future<String> answer : answers) {
+                texts.add(answer.get());
+            }
+            return texts;
+        }
     }
 
     private static GenerationOptions.Builder greedy() {

@@ -31,7 +31,7 @@ class RelayIT {
 
     private static final List<String> EXACT = List.of("--codec", "F32");
     private static final int PIECES_BEFORE = 10;
-    private static final int RELAYED_STAGES = Boolean.getBoolean("sahkar.campaign") ? 3 : 2;
+    private static final int RELAYED_STAGES = 3;
 
     /** The spare and the worker in the private network are alike to the router. */
     private static final int MAX_ASKS = 60;
@@ -55,6 +55,7 @@ class RelayIT {
     }
 
     @Test
+    @CampaignOnly
     void aWorkerThatCannotBeDialledServesAndIsAvoidedWhereAnotherWillDo() throws Exception {
         running = TestPool.start(scratch);
         start("worker-1", List.of());
@@ -83,6 +84,7 @@ class RelayIT {
     }
 
     @Test
+    @CampaignOnly
     void relayedWorkersServeAllStagesAndASpareTakesOverFromEach() throws Exception {
         running = TestPool.start(scratch);
         for (int i = 1; i <= 2 * RELAYED_STAGES; i++) {

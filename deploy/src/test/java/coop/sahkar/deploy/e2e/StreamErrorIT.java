@@ -64,6 +64,7 @@ class StreamErrorIT {
 
     @Test
     @Timeout(value = HANG_SECONDS, unit = TimeUnit.SECONDS)
+    @CampaignOnly
     void aTailThatStaysDeadIsAnError() throws Exception {
         Seen seen = strike(2, Node::kill);
         assertError(seen.events());
@@ -73,6 +74,7 @@ class StreamErrorIT {
 
     @Test
     @Timeout(value = HANG_SECONDS, unit = TimeUnit.SECONDS)
+    @CampaignOnly
     void aTailThatIsStoppedIsAnError() throws Exception {
         String tail = pool().chain().get(2);
         try {

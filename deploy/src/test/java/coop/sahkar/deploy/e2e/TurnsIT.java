@@ -110,6 +110,7 @@ class TurnsIT {
 
     @Test
     @Order(3)
+    @CampaignOnly
     void aWorkerThatDiedBetweenTwoTurnsIsReplaced() throws Exception {
         TurnsBench bench = new TurnsBench(pool().client(), pool().model());
         int killed = 0;

@@ -82,6 +82,7 @@ class WorkerLossIT {
 
     @Test
     @Order(2)
+    @CampaignOnly
     void aWorkerThatReturnsInTimeFinishesTheAnswer() throws Exception {
         for (int stage = 1; stage < 3; stage++) {
             Outcome outcome = generateAndStrike(stage, this::restart);
@@ -114,6 +115,7 @@ class WorkerLossIT {
 
     @Test
     @Order(4)
+    @CampaignOnly
     void aStoppedWorkerIsNoticed() throws Exception {
         restoreSix();
         for (int stage = 2; stage >= 0; stage--) {

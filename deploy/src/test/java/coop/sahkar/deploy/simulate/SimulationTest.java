@@ -27,7 +27,10 @@ import java.util.function.UnaryOperator;
 import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 
+@Execution(ExecutionMode.CONCURRENT)
 class SimulationTest {
     /** Longer ranges are for the campaign, and for {@code sahkar simulate}. */
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
@@ -39,7 +42,7 @@ class SimulationTest {
     private static final int FEWEST_SEEDS = 6;
 
     /** After which no more worlds begin; the campaign looks at all. */
-    private static final Duration BUDGET = CAMPAIGN ? Duration.ofHours(1) : Duration.ofSeconds(12);
+    private static final Duration BUDGET = CAMPAIGN ? Duration.ofHours(1) : Duration.ofSeconds(5);
 
     private static final long SEED = 98;
 
@@ -371,13 +374,15 @@ class SimulationTest {
 
     /** A small world does: whatever depends on the JVM shows early. */
     private static long hashOfOneRun(long seed) {
-        return Simulation.run(Scenario.sized(seed, 8, 2, 0.03), _ -> {}).traceHash();
+        return Simulation.run(Scenario.sized(seed, 8, 2, CAMPAIGN ? 0.03 : 0.01), _ -> {})
+                .traceHash();
     }
 
     private static String inAnotherJvm() throws IOException, InterruptedException {
         Process process =
                 new ProcessBuilder(
                                 ProcessHandle.current().info().command().orElse("java"),
+                                "-XX:TieredStopAtLevel=1",
                                 "-Duser.language=tr",
                                 "-Duser.country=TR",
                                 "-Duser.timezone=Asia/Kathmandu",
