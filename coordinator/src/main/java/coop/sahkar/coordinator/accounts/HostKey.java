@@ -1,12 +1,10 @@
 package coop.sahkar.coordinator.accounts;
 
+import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Optional;
 import java.util.random.RandomGenerator;
 
@@ -26,17 +24,7 @@ public final class HostKey {
     /** Draws a key, leaves it in the folder in the place of the last one, and returns its hash. */
     public static String draw(Path folder, RandomGenerator random) throws IOException {
         String key = KeyText.draw(random);
-        Path partial = folder.resolve(FILE + ".partial");
-        Files.deleteIfExists(partial);
-        Files.createFile(
-                partial,
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-        Files.writeString(partial, key + "\n", StandardOpenOption.WRITE);
-        Files.move(
-                partial,
-                folder.resolve(FILE),
-                StandardCopyOption.ATOMIC_MOVE,
-                StandardCopyOption.REPLACE_EXISTING);
+        PrivateFiles.write(folder.resolve(FILE), (key + "\n").getBytes(StandardCharsets.UTF_8));
         return KeyText.hash(key);
     }
 

@@ -63,9 +63,7 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
             throw failure(Status.INVALID_ARGUMENT, String.valueOf(e.getMessage()));
         }
         // Not left to the log: an older coordinator could not even read some such entries.
-        Optional<String> wrong =
-                ManifestRules.problem(manifest)
-                        .or(() -> ManifestRules.tooNew(manifest, log.state().cluster().level()));
+        Optional<String> wrong = ManifestRules.problem(manifest, log.state().cluster().level());
         if (wrong.isPresent()) {
             throw failure(Status.INVALID_ARGUMENT, wrong.get());
         }

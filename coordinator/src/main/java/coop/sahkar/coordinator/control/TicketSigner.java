@@ -7,14 +7,11 @@ import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.tls.PrivateFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.KeyPair;
@@ -94,25 +91,13 @@ public final class TicketSigner implements TicketSeal {
         return new TicketKeyRecord(keyId, new Encoded(publicKey.clone()));
     }
 
-    /** Written whole under another name first: a key file is never half there. */
     private static void create(Path file) throws IOException, GeneralSecurityException {
         KeyPair pair = KeyPairGenerator.getInstance(ALGORITHM).generateKeyPair();
         byte[] secret = pair.getPrivate().getEncoded();
         byte[] open = pair.getPublic().getEncoded();
         ByteBuffer content = ByteBuffer.allocate(Integer.BYTES + secret.length + open.length);
-        content.putInt(secret.length).put(secret).put(open).flip();
-        Path partial = file.resolveSibling(file.getFileName() + ".partial");
-        Files.deleteIfExists(partial);
-        Files.createFile(
-                partial,
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-        try (FileChannel channel = FileChannel.open(partial, StandardOpenOption.WRITE)) {
-            while (content.hasRemaining()) {
-                channel.write(content);
-            }
-            channel.force(true);
-        }
-        Files.move(partial, file, StandardCopyOption.ATOMIC_MOVE);
+        content.putInt(secret.length).put(secret).put(open);
+        PrivateFiles.write(file, content.array());
     }
 
     private static TicketSigner read(Path file) throws IOException, GeneralSecurityException {

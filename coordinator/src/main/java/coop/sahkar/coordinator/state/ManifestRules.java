@@ -33,7 +33,7 @@ public final class ManifestRules {
      * A sentence about what coordinators of a feature level would refuse of a manifest that may
      * well be right; empty when they would take it. All must judge an entry of the log alike.
      */
-    public static Optional<String> tooNew(ModelManifest manifest, int level) {
+    private static Optional<String> tooNew(ModelManifest manifest, int level) {
         if (level >= FeatureLevel.WIDER_MANIFESTS) {
             return Optional.empty();
         }
@@ -55,8 +55,12 @@ public final class ManifestRules {
         }
     }
 
-    /** A sentence about the first thing that is wrong; empty when nothing is. */
-    public static Optional<String> problem(ModelManifest manifest) {
+    /** A sentence about the first thing that is wrong at a feature level; empty when nothing is. */
+    public static Optional<String> problem(ModelManifest manifest, int level) {
+        return problem(manifest).or(() -> tooNew(manifest, level));
+    }
+
+    private static Optional<String> problem(ModelManifest manifest) {
         try {
             checkWords(manifest);
             checkNumbers(manifest);

@@ -146,8 +146,7 @@ public final class Transition {
 
     private static Step publishModel(PoolState state, PublishModel publish) {
         Optional<String> wrong =
-                ManifestRules.problem(publish.manifest())
-                        .or(() -> ManifestRules.tooNew(publish.manifest(), state.cluster().level()))
+                ManifestRules.problem(publish.manifest(), state.cluster().level())
                         .or(() -> wrongTerms(publish));
         if (wrong.isPresent()) {
             return Step.refuse(state, Reason.INVALID, wrong.get());

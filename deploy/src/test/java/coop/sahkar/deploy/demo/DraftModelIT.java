@@ -3,7 +3,6 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.deploy.e2e.CampaignOnly;
 import coop.sahkar.governance.Policy;
 import java.net.URI;
 import java.net.http.HttpClient;
@@ -17,7 +16,6 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /** A small model guesses for a large one whose workers are far from each other. */
-@CampaignOnly
 class DraftModelIT {
     private static final int DELAY_MILLIS = 25;
     private static final int TOKENS = 80;

@@ -14,7 +14,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A worker whose memory goes bad is found by its answers, kept out, and let in again. */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc/PID/mem")
-@CampaignOnly
 class AuditIT {
     private static final int WORKERS = 6;
     private static final int STAGES = 2;
