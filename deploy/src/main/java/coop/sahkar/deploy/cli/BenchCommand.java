@@ -354,13 +354,10 @@ final class BenchCommand extends Subcommand {
                     ExitCode.USAGE,
                     "--threads, --prompt, --sessions and --rounds take 1 or more, --tokens 2 or more.");
         }
-        if (file != null && (!shapes.isEmpty() || !Files.isReadable(file))) {
-            throw new CommandFailure(
-                    ExitCode.USAGE,
-                    shapes.isEmpty()
-                            ? "%s is no file that can be read.".formatted(file)
-                            : "--model and --shape are mutually exclusive.");
+        if (file != null && !shapes.isEmpty()) {
+            throw new CommandFailure(ExitCode.USAGE, "--model and --shape are mutually exclusive.");
         }
+        ModelFile.check(file);
         for (String shape : shapes) {
             if (!RandomModel.presets().contains(shape)) {
                 throw new CommandFailure(

@@ -8,7 +8,6 @@ import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.governance.Policy;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -58,10 +57,7 @@ final class DraftLoad {
             throw new CommandFailure(
                     ExitCode.USAGE, "--draft-model goes with --drafts and --model.");
         }
-        if (named != null && !Files.isReadable(named)) {
-            throw new CommandFailure(
-                    ExitCode.USAGE, "%s is no file that can be read.".formatted(named));
-        }
+        ModelFile.check(named);
     }
 
     /** The bundled model has one of its own. */

@@ -191,10 +191,7 @@ final class FaultsCommand extends Subcommand {
                         ExitCode.USAGE,
                         "--shape takes %s.".formatted(String.join(" or ", RandomModel.presets())));
             }
-            if (file != null && !Files.isReadable(file)) {
-                throw new CommandFailure(
-                        ExitCode.USAGE, "%s is no file that can be read.".formatted(file));
-            }
+            ModelFile.check(file);
         }
     }
 
