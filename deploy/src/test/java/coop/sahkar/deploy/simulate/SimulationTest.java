@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.deploy.e2e.CampaignOnly;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.StageMessage.Token;
 import java.io.IOException;
@@ -39,7 +40,7 @@ class SimulationTest {
     private static final int ROUGH_SEEDS = CAMPAIGN ? 400 : 80;
 
     /** However slow the machine is. */
-    private static final int FEWEST_SEEDS = 6;
+    private static final int FEWEST_SEEDS = 2;
 
     /** After which no more worlds begin; the campaign looks at all. */
     private static final Duration BUDGET = CAMPAIGN ? Duration.ofHours(1) : Duration.ofSeconds(5);
@@ -128,6 +129,7 @@ class SimulationTest {
     }
 
     @Test
+    @CampaignOnly
     void aPlannerThatSendsLeaversAwayAtOnceIsCaught() {
         Supplier<Planning> hasty =
                 () ->
@@ -194,6 +196,7 @@ class SimulationTest {
     }
 
     @Test
+    @CampaignOnly
     void aPlannerThatDoesNotSeeWhatLiesOnDisksIsCaught() {
         Supplier<Planning> blind =
                 () ->

@@ -48,7 +48,7 @@ class ShardExactnessTest {
     private static final int SEQUENCES = 2;
 
     /** No divisor of how many models there are of a type: the next type is tried with others. */
-    private static final int ONE_OF = 5;
+    private static final int ONE_OF = Integer.getInteger("sahkar.test.oneOf", 5);
 
     /** Models at the end of the list that are cut in ways of their own: all are tried. */
     private static final int RARE = 3;
