@@ -51,10 +51,10 @@ bring() { # for the system $1 the package $2 of version $3 and integrity $4
     mkdir "$scratch/unpacked"
     tar -xzf "$scratch"/*.tgz -C "$scratch/unpacked"
     found=$(echo "$scratch"/unpacked/package/bins/*)
-    rm -f "$found"/*.node "$found"/libllama-common.*
+    rm -f "$found"/*.node "$found"/*.lib "$found"/*llama-common.*
     mkdir "$found/cards"
     for driver in vulkan cuda hip metal; do
-        for file in "$found/libggml-$driver".*; do
+        for file in "$found"/*"ggml-$driver".*; do
             if [ -f "$file" ]; then mv "$file" "$found/cards/"; fi
         done
     done

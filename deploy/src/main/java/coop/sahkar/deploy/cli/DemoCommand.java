@@ -13,6 +13,7 @@ import coop.sahkar.governance.Policy;
 import coop.sahkar.worker.store.ModelOrigin;
 import java.io.IOException;
 import java.io.PrintWriter;
+import java.nio.file.Path;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -107,13 +108,14 @@ final class DemoCommand extends Subcommand {
             throw new CommandFailure(ExitCode.USAGE, "--kills and --tokens go with --chaos.");
         }
         String chosen = model == null ? Home.folder().resolve(BUNDLED).toString() : model;
+        Path launcher = Home.launcher();
         long begun = System.nanoTime();
         try (Lifetime lifetime = new Lifetime()) {
             ModelOrigin origin = open(chosen, lifetime);
             step("starting a coordinator");
             DemoPool pool = lifetime.add(DemoPool.start(policy()));
             int stages = chaos ? Math.min(CHAOS_STAGES, crew) : crew;
-            pool.serve(Home.launcher(), origin, new DemoPool.Crew(crew, 1), stages, this::step);
+            pool.serve(launcher, origin, new DemoPool.Crew(crew, 1), stages, this::step);
             if (!chaos && !prompt.isEmpty()) {
                 pool.freezePlacement();
             }

@@ -33,6 +33,11 @@ final class Home {
 
     /** What starts a sahkar command in a process of its own. */
     static Path launcher() {
+        if (System.getProperty("os.name").startsWith("Windows")) {
+            throw new CommandFailure(
+                    ExitCode.FAILED,
+                    "This command starts other processes, which it cannot on Windows; run it in WSL.");
+        }
         return folder().resolve("bin/sahkar");
     }
 }

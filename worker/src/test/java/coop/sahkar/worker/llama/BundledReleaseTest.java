@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 class BundledReleaseTest {
     private static final Pattern RELEASE = Pattern.compile("\"release\":\"([^\"]*)\"");
-    private static final Pattern PARTS = Pattern.compile("lib(llama|ggml).*\\.(so|dylib)");
+    private static final Pattern PARTS = Pattern.compile("(lib)?(llama|ggml).*\\.(so|dylib|dll)");
 
     @ParameterizedTest
     @CsvSource({

@@ -1,0 +1,20 @@
+@echo off
+rem Starts sahkar from its distribution on Windows. The script 'sahkar' beside it says what the JVM's options are for.
+setlocal
+set "home=%~dp0.."
+set "java=java"
+if exist "%JAVA_HOME%\bin\java.exe" set "java=%JAVA_HOME%\bin\java.exe"
+
+rem Older Javas refuse this option.
+"%java%" -XX:-UseCompactObjectHeaders -version >nul 2>&1
+if errorlevel 1 goto without_java
+
+set "memory=-Xmx512m -Djava.util.concurrent.ForkJoinPool.common.parallelism=32"
+if "%~1"=="worker" set "memory=-Xms32m -Xmx128m -Xmn8m -XX:MaxDirectMemorySize=96m -XX:ReservedCodeCacheSize=48m -Xss512k"
+set "CLASSPATH=%home%\lib\*"
+"%java%" -XX:+UseSerialGC %memory% --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow "-Dsahkar.home=%home%" %SAHKAR_JAVA_OPTS% coop.sahkar.deploy.cli.Sahkar %*
+exit /b %errorlevel%
+
+:without_java
+echo sahkar: it needs Java 25 or newer. Install Eclipse Temurin 25, or set JAVA_HOME to its folder. 1>&2
+exit /b 2
