@@ -21,17 +21,25 @@ final class FileCheck {
     /**
      * Checks every piece. A file with damaged pieces becomes a partial one that has the others.
      *
+     * @param progress hears what is right so far: on a slow disk this takes minutes
      * @return whether the file can be used as it is
      */
-    static boolean passes(StoredPaths paths, ShardLayout layout, Cancellation cancellation)
+    static boolean passes(
+            StoredPaths paths,
+            ShardLayout layout,
+            FetchProgress progress,
+            Cancellation cancellation)
             throws IOException {
         SortedMap<Integer, Long> right = new TreeMap<>();
+        long rightBytes = 0;
         boolean whole;
         try (FileChannel channel = FileChannel.open(paths.whole(), StandardOpenOption.READ)) {
             for (int i = 0; i < layout.pieces().size(); i++) {
                 ShardLayout.Placed placed = layout.pieces().get(i);
                 if (isRight(channel, placed, cancellation)) {
                     right.put(i, placed.piece().bytes());
+                    rightBytes += placed.piece().bytes();
+                    progress.at(rightBytes, layout.pieceBytes());
                 }
             }
             whole =

@@ -79,11 +79,14 @@ final class PartialFile implements AutoCloseable {
         try {
             List<Rest> rests = new ArrayList<>();
             SortedMap<Integer, Long> found = new TreeMap<>();
+            long foundBytes = 0;
             for (int i = 0; i < layout.pieces().size(); i++) {
                 long claimed = claims.getOrDefault(i, 0L);
                 Rest rest = Rest.look(channel, layout.pieces().get(i), claimed, cancellation);
                 rests.add(rest);
                 found.put(i, rest.have());
+                foundBytes += rest.have();
+                progress.at(foundBytes, layout.pieceBytes());
             }
             Journal journal = Journal.begin(paths.journal(), found);
             PartialFile file = new PartialFile(paths, layout, channel, journal, progress);

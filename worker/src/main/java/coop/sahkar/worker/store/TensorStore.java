@@ -214,7 +214,7 @@ public final class TensorStore implements TensorCatalog {
             throws StoreException, InterruptedException {
         StoredPaths paths = paths(key);
         try {
-            if (prepare(paths, layout, cancellation)) {
+            if (prepare(paths, layout, progress, cancellation)) {
                 return;
             }
             shelf.lost(key);
@@ -233,7 +233,11 @@ public final class TensorStore implements TensorCatalog {
      *
      * @return whether the file is complete and right
      */
-    private static boolean prepare(StoredPaths paths, ShardLayout layout, Cancellation cancellation)
+    private static boolean prepare(
+            StoredPaths paths,
+            ShardLayout layout,
+            FetchProgress progress,
+            Cancellation cancellation)
             throws IOException {
         String expected = PieceList.of(layout).encode();
         Files.createDirectories(paths.whole().toAbsolutePath().getParent());
@@ -243,7 +247,8 @@ public final class TensorStore implements TensorCatalog {
             return false;
         }
         Files.setLastModifiedTime(paths.pieces(), FileTime.from(Instant.now()));
-        return Files.exists(paths.whole()) && FileCheck.passes(paths, layout, cancellation);
+        return Files.exists(paths.whole())
+                && FileCheck.passes(paths, layout, progress, cancellation);
     }
 
     /** Makes a sentence of a disk's failure; a full disk gets its space back. */

@@ -125,6 +125,25 @@ class TensorStoreTest {
     }
 
     @Test
+    void reportsProgressWhileItChecksWhatItHasAfterARestart() throws Exception {
+        obtain(TensorStore.open(directory, AMPLE)).close();
+        List<Long> seen = new ArrayList<>();
+        PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(), QUICK);
+        TensorStore.open(directory, AMPLE)
+                .obtain(
+                        KEY,
+                        file.layout(),
+                        fetcher,
+                        (done, _) -> seen.add(done),
+                        new Cancellation())
+                .close();
+        assertThat(seen)
+                .isSorted()
+                .anyMatch(done -> done > 0 && done < wanted())
+                .endsWith(wanted());
+    }
+
+    @Test
     void offersNothingOfAFileThatIsNotComplete() throws Exception {
         Path path;
         try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
