@@ -108,10 +108,10 @@ final class DemoCommand extends Subcommand {
             throw new CommandFailure(ExitCode.USAGE, "--kills and --tokens go with --chaos.");
         }
         String chosen = model == null ? Home.folder().resolve(BUNDLED).toString() : model;
-        Path launcher = Home.launcher();
         long begun = System.nanoTime();
         try (Lifetime lifetime = new Lifetime()) {
             ModelOrigin origin = open(chosen, lifetime);
+            Path launcher = Home.launcher();
             step("starting a coordinator");
             DemoPool pool = lifetime.add(DemoPool.start(policy()));
             int stages = chaos ? Math.min(CHAOS_STAGES, crew) : crew;
