@@ -5,6 +5,7 @@ import coop.sahkar.proto.SpokenTime;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -26,6 +27,13 @@ final class MissedCoordinators {
     private static final class Missed {
         final Seldom causes = new Seldom();
         boolean looking;
+
+        /** Whether it was found to be there and to speak encrypted at the last look. */
+        boolean there;
+
+        /** Whether the next try in vain is to be looked into, whatever it comes to. */
+        boolean doubted;
+
         String told = "";
     }
 
@@ -67,21 +75,39 @@ final class MissedCoordinators {
         }
         missed.causes
                 .say(why, clockMillis.getAsLong())
+                .or(() -> missed.doubted ? Optional.of(Duration.ZERO) : Optional.empty())
                 .ifPresent(lasts -> {
                     missed.looking = true;
-                    elsewhere.execute(() -> {
-                        String cause = cause(CoordinatorAddress.parse(coordinator), why, refused);
-                        tell(coordinator, missed, cause, lasts);
-                    });
+                    missed.doubted = false;
+                    elsewhere.execute(() -> lookInto(coordinator, missed, why, refused, lasts));
                 });
     }
 
-    private String cause(CoordinatorAddress at, String why, boolean refused) {
+    private void lookInto(
+            String coordinator, Missed missed, String why, boolean refused, Duration lasts) {
+        CoordinatorAddress at = CoordinatorAddress.parse(coordinator);
         if (refused) {
-            return "The coordinator at %s does not let this worker in: %s."
-                    .formatted(at, why.replaceFirst("\\.$", ""));
+            String cause =
+                    "The coordinator at %s does not let this worker in: %s."
+                            .formatted(at, why.replaceFirst("\\.$", ""));
+            tell(coordinator, missed, cause, lasts);
+            return;
         }
         WhoAnswers who = look.apply(at);
+        if (!doubts(missed, encrypted && who == WhoAnswers.ENCRYPTED)) {
+            tell(coordinator, missed, cause(at, who, why), lasts);
+        }
+    }
+
+    /** One that is there may have come only after the try: certificates are blamed at the next. */
+    private synchronized boolean doubts(Missed missed, boolean there) {
+        missed.doubted = there && !missed.there;
+        missed.there = there;
+        missed.looking = !missed.doubted;
+        return missed.doubted;
+    }
+
+    private String cause(CoordinatorAddress at, WhoAnswers who, String why) {
         return switch (who) {
             case ENCRYPTED ->
                     encrypted

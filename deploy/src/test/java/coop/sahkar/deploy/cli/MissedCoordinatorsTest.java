@@ -37,7 +37,6 @@ class MissedCoordinatorsTest {
         "SILENCE, false, firewall",
         "STRANGER, false, check --coordinator",
         "ENCRYPTED, false, --join TOKEN",
-        "ENCRYPTED, true, sahkar identity list",
         "OPEN, true, another folder with --data",
         "OPEN, false, has not let this worker in yet",
         "OPEN_WITHOUT_MAJORITY, false, start those that are down"
@@ -47,6 +46,20 @@ class MissedCoordinatorsTest {
         missed(encrypted).missed(AT, REFUSED, false);
         look();
         assertThat(lines).singleElement().asString().contains(AT, remedy);
+    }
+
+    @Test
+    void certificatesAreBlamedOnlyForATryAtOneThatWasThere() {
+        found = WhoAnswers.ENCRYPTED;
+        MissedCoordinators missed = missed(true);
+        missed.missed(AT, REFUSED, false);
+        look();
+        assertThat(lines).as("it may just have started").isEmpty();
+        for (int i = 0; i < 3; i++) {
+            missed.missed(AT, REFUSED, false);
+            look();
+        }
+        assertThat(lines).singleElement().asString().contains(AT, "sahkar identity list");
     }
 
     @Test

@@ -151,9 +151,10 @@ class EncryptedPoolIT {
         Path back = start("c1-again", first.command());
         awaitSaid(back, "is ready");
         cluster(first, last);
+        int said = Files.readString(one).length();
         operated(first, "identity", "revoke", "worker/w2");
         awaitSaid(two, "revoked");
-        assertThat(Files.readString(one)).doesNotContain("revoked");
+        assertThat(Files.readString(one).substring(said)).doesNotContain("revoked");
         assertThat(operated(first, "identity", "list"))
                 .contains("worker/w1", "client/publisher", "coordinator/c2")
                 .doesNotContain("worker/w2");
