@@ -13,9 +13,11 @@ import java.util.Random;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Three coordinators on machines of their own, between which the network breaks. */
 @CampaignOnly
+@ResourceLock(NetworksHere.ADDRESSES)
 class PartitionsIT {
     private static final int CLIENTS = 12;
 

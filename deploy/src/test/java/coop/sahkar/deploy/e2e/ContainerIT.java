@@ -5,11 +5,13 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /**
  * The pool of the distribution's compose file: it answers, also after its coordinator was killed,
  * and ends well.
  */
+@ResourceLock(NetworksHere.ADDRESSES)
 class ContainerIT {
     private static final String MODEL =
             "/opt/sahkar/models/sahkar-tiny/sahkar-tiny-Q8_0.gguf"; // in the image

@@ -5,10 +5,13 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.TestInstance.Lifecycle;
+import org.junit.jupiter.api.parallel.ResourceAccessMode;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** What people do in a browser with the pool that tests share. Skips, loudly, without a browser. */
 @SharedPool.User
 @TestInstance(Lifecycle.PER_CLASS)
+@ResourceLock(value = NetworksHere.ADDRESSES, mode = ResourceAccessMode.READ)
 abstract class InBrowser {
     private TestPool pool;
     private Chromium chromium;

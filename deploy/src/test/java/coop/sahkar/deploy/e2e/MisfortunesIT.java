@@ -31,6 +31,7 @@ import java.util.Random;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /**
  * What an operator meets in a year, within an hour: three machines with a real model lose power,
@@ -41,6 +42,7 @@ import org.junit.jupiter.api.io.TempDir;
  * repeats what was drawn.
  */
 @CampaignOnly
+@ResourceLock(NetworksHere.ADDRESSES)
 class MisfortunesIT {
     private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 60);
     private static final long SEED =

@@ -23,6 +23,7 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /**
  * Workers on machines of their own, whose network fails in the middle of an answer: cables are
@@ -30,6 +31,7 @@ import org.junit.jupiter.api.io.TempDir;
  * stopped there, too. The reader gets the whole answer, each token once, after a bounded pause.
  */
 @CampaignOnly
+@ResourceLock(NetworksHere.ADDRESSES)
 class NetworkFaultIT {
     /** At whose cables, and on whose way to the next stage, each fault is tried. */
     private static final List<Integer> STAGES = List.of(0, 1, 2);

@@ -18,8 +18,11 @@ import java.security.MessageDigest;
 import java.util.HexFormat;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.ResourceAccessMode;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** An operator publishes models with nothing but a browser. */
+@ResourceLock(value = NetworksHere.ADDRESSES, mode = ResourceAccessMode.READ)
 class PublishPageIT {
     @TempDir private Path scratch = Path.of("");
 

@@ -23,8 +23,10 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Workers that nobody can dial serve through the coordinator. */
+@ResourceLock(NetworksHere.ADDRESSES)
 class RelayIT {
     /** Every address 127.x.y.z is this machine, but the worker listens on 127.0.0.1 only. */
     private static final List<String> UNDIALLABLE = List.of("--advertise", "127.0.0.2");
