@@ -70,9 +70,10 @@ final class CoordinatorLives {
     }
 
     static Coordinator start(Path folder) {
-        return Coordinator.start(
+        CoordinatorOptions options =
                 CoordinatorOptions.single("c1", folder.resolve("data"))
-                        .withStartTimeout(START_MILLIS));
+                        .withStartTimeout(START_MILLIS);
+        return TakenPort.avoided(() -> Coordinator.start(options));
     }
 
     static void makeKey(Coordinator coordinator, int number) {

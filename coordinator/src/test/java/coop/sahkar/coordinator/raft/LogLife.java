@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.raft;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.crash.Ending;
 import coop.sahkar.coordinator.crash.FileSteps;
+import coop.sahkar.coordinator.crash.TakenPort;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.LogUnavailableException;
@@ -23,7 +24,6 @@ import java.util.concurrent.atomic.AtomicInteger;
  */
 public final class LogLife {
     private static final int STARTS = 3;
-    private static final int TRIES = 5;
     private static final int FIRST_PORT = 12_000;
     private static final int PORTS = 15_000;
     private static final int PORTS_TRIED = 1_000;
@@ -50,15 +50,7 @@ public final class LogLife {
 
     /** Opens such a log, and waits until all that is committed is applied. */
     public static RatisLog open(Path folder) throws IOException {
-        for (int i = 1; ; i++) {
-            try {
-                return openOnce(folder);
-            } catch (LogUnavailableException e) {
-                if (i == TRIES || !String.valueOf(e.getMessage()).contains("is taken")) {
-                    throw e; // else another process took the port between the probe and the start
-                }
-            }
-        }
+        return TakenPort.avoided(() -> openOnce(folder));
     }
 
     private static RatisLog openOnce(Path folder) throws IOException {
