@@ -109,8 +109,13 @@ function useEnd(shown, id, hidden) {
     place.current = 0;
   }, [id]);
   useLayoutEffect(() => {
-    if (atEnd.current && seen.current) {
+    if (hidden) {
+      return;
+    }
+    if (atEnd.current) {
       end();
+    } else {
+      scrollTo({ top: place.current });
     }
   }, [hidden]);
   useLayoutEffect(() => {
@@ -120,11 +125,6 @@ function useEnd(shown, id, hidden) {
       end();
     }
   }, [shown]);
-  useLayoutEffect(() => {
-    if (!hidden && !atEnd.current) {
-      scrollTo({ top: place.current });
-    }
-  }, [hidden]);
   return { away, end };
 }
 
