@@ -85,8 +85,8 @@
                                     </includes>
                                     <systemPropertyVariables>
                                         <sahkar.test.llama>${env.sahkar_test_llamaV05}</sahkar.test.llama>
-                                <!-- Releases differ in how they are called, which few models show. -->
-                                <sahkar.test.oneOf>17</sahkar.test.oneOf>
+                                        <!-- Releases differ in how they are called, which few models show. -->
+                                        <sahkar.test.oneOf>17</sahkar.test.oneOf>
                                     </systemPropertyVariables>
                                 </configuration>
                             </execution>
