@@ -261,7 +261,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         if (waits) {
             rhythm.waits(began);
         }
-        if (!waits || !rhythm.close()) {
+        if (!waits || !rhythm.close() || rhythm.busy()) {
             if (attentive) {
                 sleepsFromNow();
             }
@@ -289,7 +289,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         }
         mailNanos = nanoClock.getAsLong();
         long rehearsed = mailNanos;
+        long inVain = mailNanos;
         for (int turn = 1; mailbox.empty(); turn++) {
+            inVain = mailNanos;
             mailNanos = nanoClock.getAsLong();
             if (mailNanos - began > Rhythm.MOST_NANOS) {
                 sleepsFromNow();
@@ -307,6 +309,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 }
             }
         }
+        rhythm.found(nanoClock.getAsLong() - inVain);
         return true;
     }
 

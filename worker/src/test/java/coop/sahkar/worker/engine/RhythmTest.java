@@ -65,4 +65,29 @@ class RhythmTest {
         rhythm.computes(now);
         assertThat(rhythm.napNanos()).isZero();
     }
+
+    @Test
+    void whoKeepsFindingTokensAfterBeingAwaySleepsForAWhileAndTriesAgain() {
+        for (int i = 0; i < Rhythm.AWAY_TIMES; i++) {
+            assertThat(rhythm.busy()).isFalse();
+            rhythm.found(Rhythm.AWAY_NANOS + 1);
+            rhythm.found(Rhythm.AWAY_NANOS);
+        }
+        rhythm.computes(now); // the machine is no less busy for another prompt
+        for (int i = 0; i < Rhythm.BUSY_TOKENS; i++) {
+            assertThat(rhythm.busy()).isTrue();
+            var _ = closeAfter(1);
+        }
+        assertThat(rhythm.busy()).isFalse();
+        rhythm.found(Rhythm.AWAY_NANOS + 1);
+        assertThat(rhythm.busy()).as("what was seen before is forgotten").isFalse();
+    }
+
+    @Test
+    void toBeAwayNowAndThenIsNoSignOfABusyMachine() {
+        for (int i = 0; i < 100; i++) {
+            rhythm.found(i % 4 == 0 ? Rhythm.MOST_NANOS : 0);
+            assertThat(rhythm.busy()).isFalse();
+        }
+    }
 }
