@@ -48,9 +48,11 @@ import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Order(1)
 class CoordinatorTest {
     private static final Manifest TINY = Fixtures.manifest("tiny", 6);
     private static final Duration PATIENCE = Duration.ofMinutes(5);

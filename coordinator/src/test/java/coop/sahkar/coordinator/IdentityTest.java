@@ -47,9 +47,11 @@ import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManager;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 
 /** A coordinator with certificates, who joins it, and who would like to. */
+@Order(1)
 class IdentityTest extends FoundedTest {
     private static final int MANY = 48;
     private static final int STRANGERS = 2_000;

@@ -31,10 +31,12 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Coordinators with their gateways, one beside the other in this process. */
+@Order(1)
 class GroupTest {
     private static final Duration PATIENCE = Duration.ofMinutes(5);
 

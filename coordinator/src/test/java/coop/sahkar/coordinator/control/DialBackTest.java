@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.control;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ReachGrpc;
 import coop.sahkar.proto.v1.WhoReply;
@@ -12,7 +13,6 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.StreamObserver;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -43,7 +43,7 @@ class DialBackTest {
 
     @Test
     void aWorkerThatWasNotFoundIsFoundLater() throws Exception {
-        int port = freePort();
+        int port = FreePort.pick();
         Thread thread = dial("w", port);
         await().atMost(SOON).until(() -> !verdicts.isEmpty());
         assertThat(verdicts.getFirst()).get().asString().contains("nobody answers");
@@ -55,7 +55,7 @@ class DialBackTest {
 
     @Test
     void nobodyIsDialledInVainForEver() throws Exception {
-        int port = freePort();
+        int port = FreePort.pick();
         serve("somebody-else", port);
         Thread thread = dial("w", port);
         await().atMost(SOON).until(() -> !verdicts.isEmpty());
@@ -81,12 +81,6 @@ class DialBackTest {
                         .addService(new Here(workerId))
                         .build()
                         .start();
-    }
-
-    private static int freePort() throws Exception {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        }
     }
 
     private static final class Here extends ReachGrpc.ReachImplBase {

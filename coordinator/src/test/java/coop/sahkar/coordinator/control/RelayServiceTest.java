@@ -48,9 +48,11 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 
 /** The relay as the gateway's server mounts it, and callers of every kind. */
+@Order(1)
 class RelayServiceTest {
     private static final long NOW = 1_000_000;
     private static final Duration SOON = Duration.ofMinutes(5);

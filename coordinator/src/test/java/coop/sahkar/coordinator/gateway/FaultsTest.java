@@ -13,9 +13,11 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 
 /** What a reader sees when workers, readers or the pool misbehave. */
+@Order(1)
 class FaultsTest {
     private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
 

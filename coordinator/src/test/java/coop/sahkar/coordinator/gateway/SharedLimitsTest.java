@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.accounts.AccountDesk;
 import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.accounts.HostKey;
@@ -20,7 +21,6 @@ import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.net.http.HttpRequest;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -48,11 +48,11 @@ class SharedLimitsTest {
     void start() throws IOException {
         String first = "";
         for (int i = 0; i < COORDINATORS; i++) {
-            int port = freePort();
+            int port = FreePort.pick();
             String address = "127.0.0.1:" + port;
             CoordinatorOptions options =
                     CoordinatorOptions.single("c" + i, folder.resolve("c" + i))
-                            .withRaft("127.0.0.1", freePort())
+                            .withRaft("127.0.0.1", FreePort.pick())
                             .withAdvertised(List.of(address))
                             .withStartTimeout(60_000);
             Coordinator coordinator =
@@ -182,11 +182,5 @@ class SharedLimitsTest {
                                 (_, _) -> true)
                         .header("authorization", "Bearer " + key)
                         .build());
-    }
-
-    private static int freePort() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        }
     }
 }

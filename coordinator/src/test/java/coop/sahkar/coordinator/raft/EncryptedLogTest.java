@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.proto.tls.CertificateAuthority;
@@ -54,7 +55,7 @@ class EncryptedLogTest {
     void start() throws Exception {
         authority = authority();
         for (String id : List.of("c1", "c2", "c3")) {
-            addresses.add(new RaftNode.Address(id, "127.0.0.1", RatisLogTest.freePort()));
+            addresses.add(new RaftNode.Address(id, "127.0.0.1", FreePort.pick()));
         }
         List<CompletableFuture<RatisLog>> starting = new ArrayList<>();
         for (RaftNode.Address self : addresses) {

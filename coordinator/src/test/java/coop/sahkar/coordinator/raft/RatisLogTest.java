@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
@@ -41,14 +42,14 @@ class RatisLogTest {
     @Test
     void keepsEverythingOverARestartOnAnotherPort() throws IOException {
         byte[] before;
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             fill(log);
             before = SnapshotCodec.write(log.state());
             assertThat(log.leads()).isTrue();
             assertThat(log.leaderId()).isEqualTo("c1");
         }
         long began = System.nanoTime();
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             assertThat((System.nanoTime() - began) / 1_000_000).isLessThan(5000);
             assertThat(SnapshotCodec.write(log.state())).isEqualTo(before);
             assertThat(log.propose(new RegisterWorker(Fixtures.worker("w2", 1, 1)))).isEmpty();
@@ -58,7 +59,7 @@ class RatisLogTest {
 
     @Test
     void handsRefusalsBackAsValues() throws IOException {
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             fill(log);
             Placement stale = new Placement(1, 0, new TreeMap<>());
             assertThat(log.propose(new AdoptPlacement(stale)))
@@ -71,7 +72,7 @@ class RatisLogTest {
 
     @Test
     void survivesATornTail() throws IOException {
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             fill(log);
         }
         Path segment = openSegment();
@@ -79,11 +80,11 @@ class RatisLogTest {
             file.seek(file.length());
             file.write(new byte[] {40, 1, 2, 3, 4});
         }
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             assertThat(log.state().placement().generation()).isEqualTo(1);
             assertThat(log.propose(new RegisterWorker(Fixtures.worker("w2", 1, 1)))).isEmpty();
         }
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             assertThat(log.state().workers()).containsOnlyKeys("w1", "w2");
         }
     }
@@ -91,13 +92,13 @@ class RatisLogTest {
     @Test
     void goesOnTwiceWhereAFullDiskHasLeftItsVoteEmpty() throws IOException {
         byte[] before;
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             fill(log);
             before = SnapshotCodec.write(log.state());
         }
         for (int i = 0; i < 2; i++) {
             emptyVote(directory);
-            try (RatisLog log = start(freePort())) {
+            try (RatisLog log = start(FreePort.pick())) {
                 assertThat(SnapshotCodec.write(log.state())).isEqualTo(before);
                 assertThat(log.propose(new RegisterWorker(Fixtures.worker("w2", 1, 1)))).isEmpty();
                 before = SnapshotCodec.write(log.state());
@@ -115,14 +116,14 @@ class RatisLogTest {
     @Test
     void takesSnapshotsAndStartsFromThem() throws IOException {
         byte[] before;
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             for (int i = 0; i < RaftSettings.SNAPSHOT_EVERY_ENTRIES; i++) {
                 log.propose(new RegisterWorker(Fixtures.worker("w1", i, 1)));
             }
             await().atMost(Duration.ofMinutes(5)).until(() -> exists("snapshot\\.[0-9_]+"));
             before = SnapshotCodec.write(log.state());
         }
-        try (RatisLog log = start(freePort())) {
+        try (RatisLog log = start(FreePort.pick())) {
             assertThat(SnapshotCodec.write(log.state())).isEqualTo(before);
         }
     }
@@ -165,12 +166,6 @@ class RatisLogTest {
             return files.filter(p -> p.getFileName().toString().startsWith("log_inprogress"))
                     .findFirst()
                     .orElseThrow();
-        }
-    }
-
-    static int freePort() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0)) {
-            return socket.getLocalPort();
         }
     }
 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.Command.RaiseLevel;
@@ -24,9 +25,11 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Order(1)
 class ThreeNodesTest {
     private static final Duration PATIENCE = Duration.ofMinutes(5);
     private static final int WRITES = 30;
@@ -138,7 +141,7 @@ class ThreeNodesTest {
 
     private void startAll() throws IOException {
         for (String id : List.of("c1", "c2", "c3")) {
-            addresses.add(new RaftNode.Address(id, "127.0.0.1", RatisLogTest.freePort()));
+            addresses.add(new RaftNode.Address(id, "127.0.0.1", FreePort.pick()));
         }
         List<CompletableFuture<RatisLog>> starting =
                 addresses.stream().map(a -> CompletableFuture.supplyAsync(() -> start(a))).toList();

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.bench;
 
-import coop.sahkar.deploy.network.FreePort;
+import coop.sahkar.coordinator.FreePort;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;

@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.bench;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
@@ -15,7 +16,6 @@ import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.WorkerRecord;
-import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.Span;

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.demo;
 
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.deploy.network.SmallInternet;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.deploy.network.FreePort;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.proto.v1.GroupReply;
 import java.io.IOException;
 import java.io.UncheckedIOException;

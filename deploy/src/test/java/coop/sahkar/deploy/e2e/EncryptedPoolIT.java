@@ -5,9 +5,9 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.client.InferenceClient;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
 import java.net.Inet4Address;

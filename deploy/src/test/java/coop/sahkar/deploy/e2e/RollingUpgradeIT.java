@@ -5,10 +5,10 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.GroupRequest;

@@ -4,10 +4,10 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.ExitCode;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.FreePort;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.PoolStatusRequest;

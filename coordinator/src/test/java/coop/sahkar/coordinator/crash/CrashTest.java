@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -28,16 +29,17 @@ import org.junit.jupiter.api.io.TempDir;
  * comes back with all that was acknowledged. Looks at one moment of each kind, in the campaign at
  * all of them.
  */
-class CrashIT {
+@Order(1)
+class CrashTest {
     /** A life, and what must be true of all that it may leave behind. */
     private record Case(Class<?> life, Check<Remains> check) {}
 
     private static final List<Case> CASES =
             List.of(
-                    new Case(LogLife.class, CrashIT::logIsWhole),
-                    new Case(CoordinatorLives.Starts.class, CrashIT::startsAgain),
-                    new Case(CoordinatorLives.Restores.class, CrashIT::restoredOrRestorable),
-                    new Case(CoordinatorLives.Backups.class, CrashIT::backupIsWhole));
+                    new Case(LogLife.class, CrashTest::logIsWhole),
+                    new Case(CoordinatorLives.Starts.class, CrashTest::startsAgain),
+                    new Case(CoordinatorLives.Restores.class, CrashTest::restoredOrRestorable),
+                    new Case(CoordinatorLives.Backups.class, CrashTest::backupIsWhole));
 
     private static final int FEWEST_STEPS = 4;
     private static final int PROCESSES_AT_ONCE = 4;

@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -24,7 +25,8 @@ import org.junit.jupiter.api.io.TempDir;
  * A log whose end was never written whole comes back with what comes before; one in which bytes are
  * wrong says so and touches nothing.
  */
-class DamageIT {
+@Order(1)
+class DamageTest {
     private static final int WORKERS = 3;
     private static final int CUTS = 12;
 

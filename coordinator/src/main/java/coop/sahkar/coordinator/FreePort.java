@@ -1,4 +1,4 @@
-package coop.sahkar.deploy.network;
+package coop.sahkar.coordinator;
 
 import java.io.IOException;
 import java.net.BindException;
