@@ -30,11 +30,15 @@
         <!-- Why warnings are errors, and which are not asked for, is in CONTRIBUTING.md. -->
         <lint>-Xlint:all,-processing,-serial,-classfile,-restricted</lint>
         <!-- Ratis needs several common threads, see the launcher. -->
-        <test.jvm.args>${test.compiler} -XX:+UseSerialGC -Xmx512m -Djava.util.concurrent.ForkJoinPool.common.parallelism=32 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</test.jvm.args>
+        <test.jvm.args>${test.compiler} ${test.memory} -Djava.util.concurrent.ForkJoinPool.common.parallelism=32 --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow</test.jvm.args>
         <!-- Most tests end before code that was compiled twice has paid for it. -->
         <test.compiler>-XX:TieredStopAtLevel=1</test.compiler>
-        <!-- How many classes of tests run at a time: most of what they do is waiting. -->
+        <!-- Room for all code and classes: a JVM that runs short of it collects its whole heap, again and again. -->
+        <test.memory>-XX:+UseSerialGC -Xms512m -Xmx768m -XX:ReservedCodeCacheSize=240m -XX:-UseCodeCacheFlushing -XX:MetaspaceSize=256m</test.memory>
+        <!-- How many classes of tests run at a time. -->
         <test.together>4</test.together>
+        <!-- The same where most of what they do is waiting. -->
+        <test.waiters>5</test.waiters>
         <!-- The same where each may start a pool of processes: more only starve each other. -->
         <test.pools>3</test.pools>
         <test.parallel>
@@ -44,6 +48,7 @@
             junit.jupiter.execution.parallel.config.executor-service = worker_thread_pool
             junit.jupiter.execution.parallel.config.strategy = fixed
             junit.jupiter.execution.parallel.config.fixed.parallelism = ${test.together}
+            junit.jupiter.testclass.order.default = org.junit.jupiter.api.ClassOrderer$OrderAnnotation
         </test.parallel>
         <!-- Whether tests look at all that they can, see the profile. -->
         <campaign>false</campaign>
@@ -354,6 +359,7 @@
             <properties>
                 <campaign>true</campaign>
                 <test.together>1</test.together>
+                <test.waiters>1</test.waiters>
                 <test.pools>1</test.pools>
                 <test.compiler>-XX:TieredStopAtLevel=4</test.compiler>
             </properties>
@@ -372,6 +378,8 @@
                         <parameters>true</parameters>
                         <compilerArgs>
                             <arg>-XDcompilePolicy=simple</arg>
+                            <!-- Error Prone asks for names as strings all the time. -->
+                            <arg>-XDuseStringTable=true</arg>
                             <arg>--should-stop=ifError=FLOW</arg>
                             <arg>-XDaddTypeAnnotationsToSymbol=true</arg>
                             <arg>-Xplugin:ErrorProne -XepDisableWarningsInGeneratedCode -XepExcludedPaths:.*/target/generated-.* -Xep:NullAway:ERROR -XepOpt:NullAway:AnnotatedPackages=coop.sahkar -XepOpt:NullAway:UnannotatedSubPackages=coop.sahkar.proto.v1 -XepOpt:NullAway:HandleTestAssertionLibraries=true</arg>
@@ -434,8 +442,8 @@
                         </systemPropertyVariables>
                         <environmentVariables>
                             <!-- What lives for half a minute does not live to see what the second compiler is good for, and on a busy machine
-                                 would be over before a compiler that makes way for others had begun. -->
-                            <SAHKAR_JAVA_OPTS>-XX:TieredStopAtLevel=1 -XX:CompilerThreadPriority=0</SAHKAR_JAVA_OPTS>
+                                 would be over before a compiler that makes way for others had begun. The first one compiles what is run, not all that was recorded, and hastily. -->
+                            <SAHKAR_JAVA_OPTS>-XX:TieredStopAtLevel=1 -XX:CompilerThreadPriority=0 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining -XX:C1MaxInlineSize=12 -XX:C1MaxInlineLevel=3</SAHKAR_JAVA_OPTS>
                         </environmentVariables>
                     </configuration>
                     <executions>

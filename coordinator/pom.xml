@@ -11,6 +11,10 @@
     <name>Sahkar coordinator</name>
     <description>Raft-replicated control plane, placement, routing and the gateway.</description>
 
+    <properties>
+        <test.together>${test.waiters}</test.together>
+    </properties>
+
     <dependencies>
         <dependency>
             <groupId>coop.sahkar</groupId>

@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Random;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -30,6 +31,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * What drafts, repairs and cached chats ask of a stage: sequences go back, share a beginning, leave
  * the cache and return. Texts here are four times as long as a window of sliding attention.
  */
+@Order(1)
 class GoingBackTest {
     private static final int MOST = 64;
 

@@ -30,6 +30,7 @@ import java.util.TreeSet;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -41,6 +42,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * The promise the whole of Sahkar rests on: a chain of stages that pass F32 hidden states gives the
  * same logits and embeddings as the unsharded model, to the last bit, in prefill and in decode.
  */
+@Order(1)
 class ShardExactnessTest {
     private static final int CHUNK = 13;
     private static final int PREFILL = 3 * CHUNK - 5;
