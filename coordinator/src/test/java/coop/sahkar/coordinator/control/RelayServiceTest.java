@@ -12,11 +12,15 @@ import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
 import coop.sahkar.coordinator.relay.RelayDesk;
+import coop.sahkar.coordinator.relay.RelayDesk.Connection;
 import coop.sahkar.coordinator.relay.RelayTokens;
+import coop.sahkar.coordinator.relay.Tunnel;
+import coop.sahkar.coordinator.relay.TunnelEnd;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -46,6 +50,7 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Order;
@@ -91,6 +96,26 @@ class RelayServiceTest {
             assertThat(call).as("a call").isNotNull();
             return call;
         }
+    }
+
+    /** An end of a connection that says nothing, and forgets what it hears. */
+    private static final class SilentEnd implements TunnelEnd {
+        @Override
+        public void joins(Tunnel tunnel) {}
+
+        @Override
+        public void send(ByteString data) {}
+
+        @Override
+        public boolean isReady() {
+            return true;
+        }
+
+        @Override
+        public void ask() {}
+
+        @Override
+        public void close(@Nullable Problem why) {}
     }
 
     @BeforeEach
@@ -364,24 +389,23 @@ class RelayServiceTest {
     }
 
     @Test
-    void aCallThatNobodyTakesEndsAndSoDoOnesTooMany() throws Exception {
+    void aCallThatNobodyTakesEnds() throws Exception {
         Line line = attach("b");
         RelayParty unheard = dial(dialling("a", "b"));
         line.next();
         assertEnds(unheard, "did not take a relayed call");
+    }
 
-        ManagedChannel channel = channel();
-        List<RelayParty> callers = new ArrayList<>();
-        for (int i = 0; i <= 256; i++) {
-            RelayChunk dial = RelayChunk.newBuilder().setDial(dialling("a", "b")).build();
-            callers.add(new RelayParty(channel, dial, true));
+    /** The others are taken: calls that wait would end while a busy machine makes the rest. */
+    @Test
+    void oneCallTooManyIsRefused() throws Exception {
+        Line line = attach("b");
+        for (int i = 0; i < 256; i++) {
+            assertThat(desk.connect("b", new SilentEnd())).isEqualTo(new Connection.Made());
+            assertThat(desk.answer("b", line.next(), new SilentEnd()))
+                    .isEqualTo(new Connection.Made());
         }
-        await().atMost(SOON)
-                .until(() ->
-                        callers.stream()
-                                        .filter(c -> c.refusal().startsWith("RESOURCE_EXHAUSTED"))
-                                        .count()
-                                == 1);
+        assertEnds(dial(dialling("a", "b")), "RESOURCE_EXHAUSTED");
     }
 
     @Test
