@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.raft;
 
 import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.crash.Ending;
 import coop.sahkar.coordinator.crash.FileSteps;
 import coop.sahkar.coordinator.crash.TakenPort;
@@ -12,10 +13,8 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Transition;
 import coop.sahkar.proto.tls.Transport;
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * The life of a log, from its first start: commands, and restarts, each of which writes a snapshot,
@@ -24,11 +23,6 @@ import java.util.concurrent.atomic.AtomicInteger;
  */
 public final class LogLife {
     private static final int STARTS = 3;
-    private static final int FIRST_PORT = 12_000;
-    private static final int PORTS = 15_000;
-    private static final int PORTS_TRIED = 1_000;
-    private static final AtomicInteger NEXT_PORT =
-            new AtomicInteger((int) ProcessHandle.current().pid() * 200 % PORTS);
     private static final int START_MILLIS = 60_000;
 
     /** Which worker the calling thread registers. */
@@ -54,27 +48,13 @@ public final class LogLife {
     }
 
     private static RatisLog openOnce(Path folder) throws IOException {
-        RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", quietPort());
+        RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", FreePort.pick());
         return RatisLog.start(
                 new RaftNode(RaftNode.UNNAMED, self, List.of(self), true),
                 folder,
                 () -> id(NUMBER.get()),
                 START_MILLIS,
                 Transport.OPEN);
-    }
-
-    /** One that the system gives to nobody who dials or asks for any. */
-    private static int quietPort() throws IOException {
-        IOException taken = new IOException("no port is free");
-        for (int i = 0; i < PORTS_TRIED; i++) {
-            int port = FIRST_PORT + NEXT_PORT.getAndIncrement() % PORTS;
-            try (ServerSocket probe = new ServerSocket(port)) {
-                return probe.getLocalPort();
-            } catch (IOException e) {
-                taken = e;
-            }
-        }
-        throw taken;
     }
 
     private static CommandId id(int number) {
