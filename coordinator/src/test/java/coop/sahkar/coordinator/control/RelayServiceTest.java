@@ -400,8 +400,14 @@ class RelayServiceTest {
     @Test
     void oneCallTooManyIsRefused() throws Exception {
         Line line = attach("b");
-        for (int i = 0; i < 256; i++) {
+        int most = 256;
+        for (int i = 1; i <= most; i++) {
             assertThat(desk.connect("b", new SilentEnd())).isEqualTo(new Connection.Made());
+            if (i == most) {
+                assertThat(desk.connect("b", new SilentEnd()))
+                        .as("a call that is not taken yet counts")
+                        .isInstanceOf(Connection.Refused.class);
+            }
             assertThat(desk.answer("b", line.next(), new SilentEnd()))
                     .isEqualTo(new Connection.Made());
         }
