@@ -52,6 +52,8 @@
         </test.parallel>
         <!-- Whether tests look at all that they can, see the profile. -->
         <campaign>false</campaign>
+        <!-- The stage: a JUnit tag expression. -->
+        <groups>!system &amp; !campaign</groups>
         <!-- So that -Dtest and -Dit.test can name what only one module has. -->
         <surefire.failIfNoSpecifiedTests>false</surefire.failIfNoSpecifiedTests>
         <failsafe.failIfNoSpecifiedTests>false</failsafe.failIfNoSpecifiedTests>
@@ -118,6 +120,12 @@
                 <groupId>coop.sahkar</groupId>
                 <artifactId>sahkar-proto</artifactId>
                 <version>${project.version}</version>
+            </dependency>
+            <dependency>
+                <groupId>coop.sahkar</groupId>
+                <artifactId>sahkar-proto</artifactId>
+                <version>${project.version}</version>
+                <type>test-jar</type>
             </dependency>
             <dependency>
                 <groupId>coop.sahkar</groupId>
@@ -350,14 +358,47 @@
             <artifactId>assertj-core</artifactId>
             <scope>test</scope>
         </dependency>
+        <dependency>
+            <groupId>org.awaitility</groupId>
+            <artifactId>awaitility</artifactId>
+            <scope>test</scope>
+        </dependency>
+        <dependency>
+            <groupId>org.junit.platform</groupId>
+            <artifactId>junit-platform-launcher</artifactId>
+            <scope>test</scope>
+        </dependency>
     </dependencies>
 
     <profiles>
+        <!-- A test that is named runs whatever its stage is. -->
+        <profile>
+            <id>named-tests</id>
+            <activation>
+                <property>
+                    <name>test</name>
+                </property>
+            </activation>
+            <properties>
+                <groups>!campaign</groups>
+            </properties>
+        </profile>
+        <!-- The system stage: tests that need or change more of the machine, one at a time. -->
+        <profile>
+            <id>system</id>
+            <properties>
+                <groups>system &amp; !campaign</groups>
+                <test.together>1</test.together>
+                <test.waiters>1</test.waiters>
+                <test.pools>1</test.pools>
+            </properties>
+        </profile>
         <!-- More seeds, crashes, kills and requests than every build has time for; an hour or two on a quiet machine. -->
         <profile>
             <id>campaign</id>
             <properties>
                 <campaign>true</campaign>
+                <groups>any() | none()</groups>
                 <test.together>1</test.together>
                 <test.waiters>1</test.waiters>
                 <test.pools>1</test.pools>

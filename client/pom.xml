@@ -32,8 +32,9 @@
             <version>${jackson.version}</version>
         </dependency>
         <dependency>
-            <groupId>org.awaitility</groupId>
-            <artifactId>awaitility</artifactId>
+            <groupId>coop.sahkar</groupId>
+            <artifactId>sahkar-proto</artifactId>
+            <type>test-jar</type>
             <scope>test</scope>
         </dependency>
     </dependencies>

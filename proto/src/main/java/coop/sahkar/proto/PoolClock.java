@@ -1,5 +1,6 @@
 package coop.sahkar.proto;
 
+import coop.sahkar.proto.time.Time;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 
@@ -36,8 +37,12 @@ public final class PoolClock {
 
     /** This machine's. */
     public static PoolClock system() {
-        return new PoolClock(
-                System::currentTimeMillis, () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime()));
+        return from(Time.system());
+    }
+
+    /** A pool clock that reads {@code time}. */
+    public static PoolClock from(Time time) {
+        return new PoolClock(time::unixMillis, time::monotonicMillis);
     }
 
     /** One time for everything, as in a world without jumps. */

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import coop.sahkar.deploy.e2e.CampaignOnly;
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.deploy.network.SmallInternet;
 import java.nio.file.Files;
 import java.nio.file.Path;

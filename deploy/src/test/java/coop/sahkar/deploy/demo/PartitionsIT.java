@@ -2,9 +2,9 @@ package coop.sahkar.deploy.demo;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.deploy.bench.PartitionBench;
 import coop.sahkar.deploy.bench.PartitionReport;
-import coop.sahkar.deploy.e2e.CampaignOnly;
 import coop.sahkar.deploy.e2e.NetworksHere;
 import coop.sahkar.deploy.network.SmallInternet;
 import java.time.Duration;

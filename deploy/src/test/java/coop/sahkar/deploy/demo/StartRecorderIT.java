@@ -2,7 +2,7 @@ package coop.sahkar.deploy.demo;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.e2e.CampaignOnly;
+import coop.sahkar.testing.CampaignOnly;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.DirectoryStream;

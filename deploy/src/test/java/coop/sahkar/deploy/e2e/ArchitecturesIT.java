@@ -4,6 +4,7 @@ import static coop.sahkar.deploy.e2e.LetterChat.letters;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.LetterChat.Answer;
 import coop.sahkar.proto.LlamaRelease;

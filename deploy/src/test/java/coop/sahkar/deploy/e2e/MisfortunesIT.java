@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;

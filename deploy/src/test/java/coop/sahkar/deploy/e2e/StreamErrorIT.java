@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.CampaignOnly;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;

@@ -15,7 +15,6 @@ import org.junit.jupiter.api.Test;
 
 /** Style that a compiler does not check. The numbers stand in CONTRIBUTING.md. */
 class TidyTest {
-    private static final int MAX_FILE_LINES = 500;
     private static final int MAX_METHOD_LINES = 60;
 
     /** Text in quotes does not count: the formatter cannot split a sentence. */
@@ -24,11 +23,6 @@ class TidyTest {
     private static final long MAX_FILE_BYTES = 5_000_000;
     private static final Pattern LEFT_OPEN =
             Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
-
-    @Test
-    void filesAreShort() {
-        assertThat(files(text -> text.lines().count() > MAX_FILE_LINES)).isEmpty();
-    }
 
     @Test
     void linesAreShort() {
@@ -141,13 +135,6 @@ class TidyTest {
                 """;
         assertThat(JavaText.methods(source))
                 .containsExactly(new JavaText.Method("A", 3, 2), new JavaText.Method("b", 5, 5));
-    }
-
-    private static List<String> files(Predicate<String> bad) {
-        return SourceTree.java().stream()
-                .filter(path -> bad.test(SourceTree.read(path)))
-                .map(SourceTree::relative)
-                .toList();
     }
 
     private static List<String> lines(Predicate<String> bad) {

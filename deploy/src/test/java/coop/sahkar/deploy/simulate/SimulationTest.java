@@ -3,6 +3,7 @@ package coop.sahkar.deploy.simulate;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
 import coop.sahkar.coordinator.placement.PoolSight;
@@ -10,7 +11,6 @@ import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.Placement;
-import coop.sahkar.deploy.e2e.CampaignOnly;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.StageMessage.Token;
 import java.io.IOException;
