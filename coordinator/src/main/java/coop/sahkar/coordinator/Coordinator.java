@@ -48,6 +48,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -73,6 +74,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Coordinator implements AutoCloseable {
     private final String id;
+    private final Time time;
     private final DataDirectory directory;
     private final RatisLog log;
     private final PlacementLoop placement;
@@ -114,7 +116,9 @@ public final class Coordinator implements AutoCloseable {
             TicketSigner signer,
             CoordinatorIdentity identity,
             String hostKeyHash,
-            SecureRandom random) {
+            SecureRandom random,
+            Time time) {
+        this.time = time;
         LongSupplier monotonicMillis = () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
         PoolClock clock = PoolClock.system();
         LongSupplier unixMillis = clock::earliestUnixMillis;
@@ -251,7 +255,7 @@ public final class Coordinator implements AutoCloseable {
      *
      * @throws CoordinatorException in a sentence, when it cannot
      */
-    public static Coordinator start(CoordinatorOptions options) {
+    public static Coordinator start(CoordinatorOptions options, Time time) {
         SecureRandom random = new SecureRandom();
         RaftPlace.checkId(options.id());
         CoordinatorIdentity identity =
@@ -284,7 +288,8 @@ public final class Coordinator implements AutoCloseable {
                             signer,
                             identity,
                             StartSteps.hostKey(options, random),
-                            random);
+                            random,
+                            time);
             identity.keepFresh(coordinator.gateways);
             coordinator.placement.start();
             coordinator.limits.start();
@@ -455,6 +460,11 @@ public final class Coordinator implements AutoCloseable {
     /** Leaves every part where it is from now on: for a pool that is about to end. */
     public void freezePlacement() {
         placement.freeze();
+    }
+
+    /** The clock of this coordinator and its gateway. */
+    public Time time() {
+        return time;
     }
 
     /** This coordinator's id. */

@@ -21,6 +21,7 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.CoordinatorMessage;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.Manifest;
@@ -85,7 +86,8 @@ class CoordinatorTest {
         coordinator =
                 Coordinator.start(
                         CoordinatorOptions.single("c1", directory.resolve("data"))
-                                .withPolicy(BRISK));
+                                .withPolicy(BRISK),
+                        Time.system());
         NettyServerBuilder builder =
                 NettyServerBuilder.forAddress(
                         new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
@@ -315,17 +317,20 @@ class CoordinatorTest {
     @Test
     void refusesDirectoriesThatAreLockedForeignOrAnothers() throws IOException {
         Path data = directory.resolve("data");
-        assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c1", data)))
+        assertThatThrownBy(() ->
+                        Coordinator.start(CoordinatorOptions.single("c1", data), Time.system()))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("another coordinator is running");
         Path foreign = Files.createDirectory(directory.resolve("foreign"));
         Files.writeString(foreign.resolve("thesis.txt"), "years of work");
-        assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c1", foreign)))
+        assertThatThrownBy(() ->
+                        Coordinator.start(CoordinatorOptions.single("c1", foreign), Time.system()))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("it holds thesis.txt");
         assertThat(foreign.toFile().list()).containsExactly("thesis.txt");
         coordinator.close();
-        assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c2", data)))
+        assertThatThrownBy(() ->
+                        Coordinator.start(CoordinatorOptions.single("c2", data), Time.system()))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("belongs to the coordinator c1");
     }

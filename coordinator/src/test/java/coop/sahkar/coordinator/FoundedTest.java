@@ -3,6 +3,7 @@ package coop.sahkar.coordinator;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.identity.Founding;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -43,7 +44,7 @@ abstract class FoundedTest {
                 Founding.found(
                         data, "forest", "c1", List.of("127.0.0.1"), System.currentTimeMillis());
         operator = transport(folder.credentials().orElseThrow());
-        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data));
+        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), Time.system());
         gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
     }
 

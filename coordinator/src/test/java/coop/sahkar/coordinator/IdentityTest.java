@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -407,7 +408,7 @@ class IdentityTest extends FoundedTest {
         assertThatThrownBy(() -> CoordinatorIdentity.read(data, "c2", System::currentTimeMillis))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("that of coordinator c1");
-        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data));
+        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), Time.system());
         gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
         assertThat(coordinator.pool().state().members().nodes()).hasSize(1);
     }

@@ -11,6 +11,7 @@ import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.vote.VotingRules;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;
@@ -107,7 +108,8 @@ class LedgerPostingTest {
                                 "ledger.usage_interval_millis",
                                 Integer.toString(usageIntervalMillis));
         return Coordinator.start(
-                CoordinatorOptions.single("c1", directory).withPolicy(settings.policy()));
+                CoordinatorOptions.single("c1", directory).withPolicy(settings.policy()),
+                Time.system());
     }
 
     private static long spent(Coordinator coordinator) {

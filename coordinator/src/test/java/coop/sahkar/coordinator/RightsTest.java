@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.BackupRequest;
@@ -88,11 +89,11 @@ class RightsTest extends FoundedTest {
         coordinator.announce(through);
         CoordinatorOptions options =
                 CoordinatorOptions.single("c2", directory.resolve("c2")).joining(through);
-        assertThatThrownBy(() -> Coordinator.start(options))
+        assertThatThrownBy(() -> Coordinator.start(options, Time.system()))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("join its co-operative first");
         joining("c2").join(token(Role.COORDINATOR, 1), "c2", List.of());
-        try (Coordinator second = Coordinator.start(options)) {
+        try (Coordinator second = Coordinator.start(options, Time.system())) {
             assertThat(second.pool().state().members().nodes()).hasSize(2);
             assertThat(
                             ClusterGrpc.newBlockingStub(channel(operator))

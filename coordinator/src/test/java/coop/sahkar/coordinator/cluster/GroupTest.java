@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.RemovedException;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupMember;
@@ -202,7 +203,9 @@ class GroupTest {
         CoordinatorOptions options =
                 CoordinatorOptions.single(id, data).withRaft("127.0.0.1", port);
         Coordinator coordinator =
-                Coordinator.start(joinThrough.isEmpty() ? options : options.joining(joinThrough));
+                Coordinator.start(
+                        joinThrough.isEmpty() ? options : options.joining(joinThrough),
+                        Time.system());
         Gateway gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
         coordinator.announce("127.0.0.1:" + gateway.port());
         return new Node(coordinator, gateway);

@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.raft.LogLife;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
+import coop.sahkar.proto.time.Time;
 import java.nio.file.Path;
 import java.util.List;
 
@@ -73,7 +74,7 @@ final class CoordinatorLives {
         CoordinatorOptions options =
                 CoordinatorOptions.single("c1", folder.resolve("data"))
                         .withStartTimeout(START_MILLIS);
-        return TakenPort.avoided(() -> Coordinator.start(options));
+        return TakenPort.avoided(() -> Coordinator.start(options, Time.system()));
     }
 
     static void makeKey(Coordinator coordinator, int number) {

@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.coordinator.limits.Wish;
 import coop.sahkar.coordinator.state.Command.Setting;
 import coop.sahkar.governance.AccountBook;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.TakeRequest;
@@ -56,7 +57,8 @@ class SharedLimitsTest {
                             .withAdvertised(List.of(address))
                             .withStartTimeout(60_000);
             Coordinator coordinator =
-                    Coordinator.start(first.isEmpty() ? options : options.joining(first));
+                    Coordinator.start(
+                            first.isEmpty() ? options : options.joining(first), Time.system());
             coordinators.add(coordinator);
             gateways.add(
                     Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", port)));

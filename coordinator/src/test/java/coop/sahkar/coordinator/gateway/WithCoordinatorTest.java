@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolGrpc;
@@ -25,7 +26,8 @@ class WithCoordinatorTest {
     @Test
     void bothInterfacesOfAnEmptyPoolAnswer() {
         GatewayOptions options = GatewayOptions.defaults().at("127.0.0.1", 0);
-        try (Coordinator coordinator = Coordinator.start(CoordinatorOptions.single("c1", data));
+        try (Coordinator coordinator =
+                        Coordinator.start(CoordinatorOptions.single("c1", data), Time.system());
                 Gateway gateway = Gateway.start(coordinator, options);
                 Caller caller = new Caller(gateway.url())) {
             assertThat(caller.get("/health").status()).isEqualTo(200);
@@ -48,12 +50,14 @@ class WithCoordinatorTest {
     void aKeyIsGoodAfterARestartAndTheHostsKeyIsAnotherOne() {
         String key;
         String host;
-        try (Coordinator coordinator = Coordinator.start(CoordinatorOptions.single("c1", data))) {
+        try (Coordinator coordinator =
+                Coordinator.start(CoordinatorOptions.single("c1", data), Time.system())) {
             host = HostKey.read(data).orElseThrow();
             Doorkeeper.Entry.Known operator = (Doorkeeper.Entry.Known) identify(coordinator, host);
             key = coordinator.gate().desk().create(operator.caller(), "asha", "", "", "").secret();
         }
-        try (Coordinator coordinator = Coordinator.start(CoordinatorOptions.single("c1", data))) {
+        try (Coordinator coordinator =
+                Coordinator.start(CoordinatorOptions.single("c1", data), Time.system())) {
             assertThat(identify(coordinator, key)).isInstanceOf(Doorkeeper.Entry.Known.class);
             assertThat(identify(coordinator, host)).isInstanceOf(Doorkeeper.Entry.Refused.class);
             assertThat(HostKey.read(data)).isPresent();

@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.page.Sight;
 import coop.sahkar.coordinator.state.LogBrokenException;
 import coop.sahkar.coordinator.state.RemovedException;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -292,7 +293,7 @@ final class CoordinatorRun {
             if (options.startTimeoutMillis() == MAJORITY_MILLIS) {
                 note.accept("waiting for a majority of the coordinators ...");
             }
-            Coordinator coordinator = lifetime.add(Coordinator.start(options));
+            Coordinator coordinator = lifetime.add(Coordinator.start(options, Time.system()));
             GatewayOptions door =
                     GatewayOptions.defaults()
                             .at(at.host(), at.port())

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.worker.agent.GpuUse;
 import coop.sahkar.worker.agent.KnownCoordinators;
@@ -195,7 +196,7 @@ final class WorkerCommand extends Subcommand {
         Logging.alsoTo(data.folder("logs"), "worker");
         WorkerScreen screen = new WorkerScreen(encrypted, this::note);
         try (Lifetime lifetime = new Lifetime()) {
-            WorkerNode node = lifetime.add(WorkerNode.start(options, screen));
+            WorkerNode node = lifetime.add(WorkerNode.start(options, screen, Time.system()));
             addresses.write(data.place("worker"));
             node.metricsUrl().ifPresent(url -> note("Metrics at " + url));
             Departure departure = new Departure(node, drainSeconds, this::note);

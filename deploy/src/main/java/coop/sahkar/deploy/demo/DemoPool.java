@@ -12,6 +12,7 @@ import coop.sahkar.deploy.network.SmallInternet;
 import coop.sahkar.deploy.terminal.Amounts;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
@@ -140,7 +141,8 @@ public final class DemoPool implements AutoCloseable {
         Coordinator coordinator =
                 Coordinator.start(
                         CoordinatorOptions.single("demo", folder.path().resolve("coordinator"))
-                                .withPolicy(policy));
+                                .withPolicy(policy),
+                        Time.system());
         try {
             String host = internet == null ? LOOPBACK : internet.here();
             Gateway gateway = gateway(coordinator, host);

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.identity.Founding;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.worker.agent.Machine;
 import coop.sahkar.worker.agent.WorkerListener;
@@ -64,13 +65,15 @@ final class ShownMetrics {
 
     private void pool(Path scratch) throws Exception {
         CoordinatorOptions options = CoordinatorOptions.single("c1", scratch.resolve("c1"));
-        try (Coordinator coordinator = Coordinator.start(options);
+        try (Coordinator coordinator = Coordinator.start(options, Time.system());
                 Gateway gateway = Gateway.start(coordinator, DOOR)) {
             String address = "127.0.0.1:" + gateway.port();
             coordinator.announce(address);
             try (WorkerNode worker =
                             WorkerNode.start(
-                                    worker(scratch.resolve("w1"), address), WorkerListener.SILENT);
+                                    worker(scratch.resolve("w1"), address),
+                                    WorkerListener.SILENT,
+                                    Time.system());
                     InferenceClient client = InferenceClient.connect(address)) {
                 ask(client, address);
                 HttpClient browser =
@@ -104,7 +107,8 @@ final class ShownMetrics {
     /** A coordinator of a co-operative shows its certificate's last day, too. */
     private void encrypted(Path data) throws Exception {
         Founding.found(data, "forest", "c2", List.of("127.0.0.1"), System.currentTimeMillis());
-        try (Coordinator coordinator = Coordinator.start(CoordinatorOptions.single("c2", data));
+        try (Coordinator coordinator =
+                        Coordinator.start(CoordinatorOptions.single("c2", data), Time.system());
                 Gateway gateway = Gateway.start(coordinator, DOOR)) {
             TrustManager trust =
                     coordinator.transport().tls().orElseThrow().trust(PeerRule.COORDINATOR);

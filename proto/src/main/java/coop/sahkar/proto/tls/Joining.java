@@ -3,6 +3,7 @@ package coop.sahkar.proto.tls;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.CertificateReply;
 import coop.sahkar.proto.v1.CertificateRequest;
 import coop.sahkar.proto.v1.CertificateWish;
@@ -22,7 +23,6 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
 import java.util.function.LongSupplier;
 import javax.net.ssl.SSLException;
@@ -42,11 +42,22 @@ public final class Joining {
 
     private final NodeFolder folder;
     private final LongSupplier unixMillis;
+    private final Time time;
 
     /**
      * @param folder where the node's key is, and its certificate is kept
      */
     public Joining(NodeFolder folder, LongSupplier unixMillis) {
+        this(folder, unixMillis, Time.system());
+    }
+
+    /** Like {@link #Joining(NodeFolder, LongSupplier)}, but retries also wait on {@code time}. */
+    public Joining(NodeFolder folder, Time time) {
+        this(folder, time::unixMillis, time);
+    }
+
+    private Joining(NodeFolder folder, LongSupplier unixMillis, Time time) {
+        this.time = time;
         this.folder = folder;
         this.unixMillis = unixMillis;
     }
@@ -154,7 +165,7 @@ public final class Joining {
         return Credentials.of(tlsKey.getPrivate(), own, authority);
     }
 
-    private static CertificateReply askOneByOne(
+    private CertificateReply askOneByOne(
             List<String> coordinators,
             Function<String, NettyChannelBuilder> way,
             CertificateRequest request)
@@ -176,7 +187,8 @@ public final class Joining {
             try {
                 IdentityGrpc.IdentityBlockingStub stub =
                         IdentityGrpc.newBlockingStub(channel)
-                                .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS);
+                                .withDeadlineAfter(
+                                        time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS);
                 return request.getSecret().isEmpty() ? stub.renew(request) : stub.join(request);
             } catch (StatusRuntimeException e) {
                 last = at + ": " + SpokenStatus.of(e.getStatus());
@@ -192,9 +204,9 @@ public final class Joining {
                         .formatted(last));
     }
 
-    private static void pause() {
+    private void pause() {
         long millis = PAUSE_MILLIS + ThreadLocalRandom.current().nextLong(PAUSE_MILLIS);
-        LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(millis));
+        time.park(millis, TimeUnit.MILLISECONDS);
     }
 
     private static boolean isFinal(Status status) {

@@ -1,7 +1,7 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.time.Time;
 import java.util.List;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -29,24 +29,27 @@ public final class Renewal implements AutoCloseable {
     private final NodeTls tls;
     private final Source source;
     private final LongSupplier unixMillis;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(Renewal::thread);
+    private final ScheduledExecutorService thread;
 
-    private Renewal(NodeTls tls, Source source, LongSupplier unixMillis) {
+    private Renewal(NodeTls tls, Source source, LongSupplier unixMillis, Time time) {
         this.tls = tls;
         this.source = source;
         this.unixMillis = unixMillis;
+        this.thread = time.newScheduler("certificate-renewal");
     }
 
-    private static Thread thread(Runnable work) {
-        Thread thread = new Thread(work, "certificate-renewal");
-        thread.setDaemon(true);
-        return thread;
-    }
-
-    /** Begins to watch. */
+    /** Starts renewing, on a scheduler of the system clock. */
     public static Renewal start(NodeTls tls, Source source, LongSupplier unixMillis) {
-        Renewal renewal = new Renewal(tls, source, unixMillis);
+        return start(tls, source, unixMillis, Time.system());
+    }
+
+    /** Starts renewing, on the given clock. */
+    public static Renewal start(NodeTls tls, Source source, Time time) {
+        return start(tls, source, time::unixMillis, time);
+    }
+
+    private static Renewal start(NodeTls tls, Source source, LongSupplier unixMillis, Time time) {
+        Renewal renewal = new Renewal(tls, source, unixMillis, time);
         renewal.lookIn(0);
         return renewal;
     }

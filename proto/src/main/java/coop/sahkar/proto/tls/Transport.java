@@ -1,5 +1,6 @@
 package coop.sahkar.proto.tls;
 
+import coop.sahkar.proto.time.Time;
 import io.grpc.netty.shaded.io.grpc.netty.GrpcSslContexts;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
@@ -60,7 +61,7 @@ public final class Transport {
                                                     authority,
                                                     rule,
                                                     serial -> false,
-                                                    System::currentTimeMillis))
+                                                    Time.system()::unixMillis))
                                     .protocols(NodeTls.PROTOCOL),
                             SslProvider.JDK)
                     .build();

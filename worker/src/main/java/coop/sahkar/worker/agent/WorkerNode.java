@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.HeldShard;
@@ -91,7 +92,7 @@ public final class WorkerNode implements AutoCloseable {
      * @throws WorkerException in a sentence, if it cannot: the data directory is in use, the port
      *     is taken, llama.cpp does not load
      */
-    public static WorkerNode start(WorkerOptions options, WorkerListener listener)
+    public static WorkerNode start(WorkerOptions options, WorkerListener listener, Time time)
             throws WorkerException {
         FirstSteps.take();
         List<AutoCloseable> opened = new ArrayList<>();

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -88,7 +89,8 @@ class WorkerNodeTest {
     }
 
     private WorkerNode node(String name) throws WorkerException {
-        WorkerNode node = WorkerNode.start(options(name).build(), WorkerListener.SILENT);
+        WorkerNode node =
+                WorkerNode.start(options(name).build(), WorkerListener.SILENT, Time.system());
         nodes.add(node);
         await().until(() -> pool.attached(name));
         return node;
@@ -222,7 +224,9 @@ class WorkerNodeTest {
     @Test
     void letsNoSecondWorkerUseItsData() throws Exception {
         node("w1");
-        assertThatThrownBy(() -> WorkerNode.start(options("w1").build(), WorkerListener.SILENT))
+        assertThatThrownBy(() ->
+                        WorkerNode.start(
+                                options("w1").build(), WorkerListener.SILENT, Time.system()))
                 .isInstanceOf(WorkerException.class)
                 .hasMessageContaining("another worker uses the data directory");
     }
@@ -232,7 +236,7 @@ class WorkerNodeTest {
         String endpoint = node("w1").self().endpoint();
         int port = Integer.parseInt(endpoint.substring(endpoint.lastIndexOf(':') + 1));
         WorkerOptions taken = options("w2").address("127.0.0.1", port, "127.0.0.1").build();
-        assertThatThrownBy(() -> WorkerNode.start(taken, WorkerListener.SILENT))
+        assertThatThrownBy(() -> WorkerNode.start(taken, WorkerListener.SILENT, Time.system()))
                 .isInstanceOf(WorkerException.class)
                 .hasMessageContaining("cannot listen");
         node("w2");
