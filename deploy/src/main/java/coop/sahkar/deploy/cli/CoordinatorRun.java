@@ -49,6 +49,7 @@ final class CoordinatorRun {
 
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private ExposeOption expose = new ExposeOption();
+    @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
     @Option(
             names = "--listen",
@@ -238,7 +239,7 @@ final class CoordinatorRun {
         }
         try {
             Credentials joined =
-                    new Joining(NodeFolder.in(place()), System::currentTimeMillis)
+                    new Joining(NodeFolder.in(place()), timeouts.time())
                             .join(token, id(newId), hosts());
             note.accept("Joined '%s' as %s".formatted(joined.name().coop(), joined.name()));
         } catch (IdentityException e) {
@@ -280,6 +281,7 @@ final class CoordinatorRun {
         if (exitWithParent) {
             ParentWatch.start();
         }
+        Time time = timeouts.time();
         Membership own = Membership.in(place());
         List<String> origins = noCors ? List.of() : origins(note);
         KeptAddresses addresses = addresses();
@@ -293,7 +295,7 @@ final class CoordinatorRun {
             if (options.startTimeoutMillis() == MAJORITY_MILLIS) {
                 note.accept("waiting for a majority of the coordinators ...");
             }
-            Coordinator coordinator = lifetime.add(Coordinator.start(options, Time.system()));
+            Coordinator coordinator = lifetime.add(Coordinator.start(options, time));
             GatewayOptions door =
                     GatewayOptions.defaults()
                             .at(at.host(), at.port())

@@ -10,6 +10,7 @@ import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Streams;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.store.ModelOrigin;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -17,6 +18,7 @@ import java.nio.file.Path;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -91,6 +93,8 @@ final class DemoCommand extends Subcommand {
     @Parameters(paramLabel = "PROMPT", arity = "0..*", description = "What to ask.")
     private List<String> prompt = List.of();
 
+    @Mixin private TimeoutOption timeouts = new TimeoutOption();
+
     @Override
     public Integer call() throws IOException, InterruptedException {
         int usual = chaos ? CHAOS_WORKERS : WORKERS;
@@ -107,13 +111,14 @@ final class DemoCommand extends Subcommand {
         if (!chaos && (kills != null || tokens != null)) {
             throw new CommandFailure(ExitCode.USAGE, "--kills and --tokens go with --chaos.");
         }
+        Time time = timeouts.time();
         String chosen = model == null ? Home.folder().resolve(BUNDLED).toString() : model;
         long begun = System.nanoTime();
         try (Lifetime lifetime = new Lifetime()) {
             ModelOrigin origin = open(chosen, lifetime);
             Path launcher = Home.launcher();
             step("starting a coordinator");
-            DemoPool pool = lifetime.add(DemoPool.start(policy()));
+            DemoPool pool = lifetime.add(DemoPool.start(policy(), null, time));
             int stages = chaos ? Math.min(CHAOS_STAGES, crew) : crew;
             pool.serve(launcher, origin, new DemoPool.Crew(crew, 1), stages, this::step);
             if (!chaos && !prompt.isEmpty()) {

@@ -28,6 +28,7 @@ import java.util.Random;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /** {@code sahkar faults}. */
@@ -205,6 +206,8 @@ final class FaultsCommand extends Subcommand {
     @Option(names = "--json", paramLabel = "FILE", description = "Write the figures there too.")
     private @Nullable Path json;
 
+    @Mixin private TimeoutOption timeouts = new TimeoutOption();
+
     @Override
     public Integer call() throws IOException, InterruptedException {
         if (blows < 1 || context < 1 || minutes < 1 || tokens < 4) {
@@ -306,7 +309,8 @@ final class FaultsCommand extends Subcommand {
             FaultBench.Blow blow = other == null ? FaultBench.Blow.KILL : other.blow();
             SmallInternet internet =
                     blow == FaultBench.Blow.CUT ? lifetime.add(internet("--cut")) : null;
-            DemoPool pool = lifetime.add(DemoPool.start(policy, internet));
+            DemoPool pool = lifetime.add(DemoPool.start(policy, internet, timeouts.time()));
+            pool.useRemoteCodecs();
             Path launcher = Home.launcher();
             pool.serve(launcher, model(pool), crew(blow), STAGES, this::step);
             InferenceClient client = lifetime.add(InferenceClient.connect(pool.address()));

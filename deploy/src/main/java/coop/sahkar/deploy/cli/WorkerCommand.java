@@ -43,6 +43,7 @@ final class WorkerCommand extends Subcommand {
     @Mixin private DataOptions data = new DataOptions();
     @Mixin private TokenOption token = new TokenOption();
     @Mixin private ExposeOption expose = new ExposeOption();
+    @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
     @Option(
             names = "--id",
@@ -182,6 +183,7 @@ final class WorkerCommand extends Subcommand {
         }
         JoinToken joining = token.token();
         Membership member = Membership.in(data.place("worker"));
+        Time time = timeouts.time();
         pool.at(data.named());
         KeptAddresses addresses = listen.recall(data.place("worker"));
         boolean encrypted = joining != null || member.present();
@@ -196,7 +198,7 @@ final class WorkerCommand extends Subcommand {
         Logging.alsoTo(data.folder("logs"), "worker");
         WorkerScreen screen = new WorkerScreen(encrypted, this::note);
         try (Lifetime lifetime = new Lifetime()) {
-            WorkerNode node = lifetime.add(WorkerNode.start(options, screen, Time.system()));
+            WorkerNode node = lifetime.add(WorkerNode.start(options, screen, time));
             addresses.write(data.place("worker"));
             node.metricsUrl().ifPresent(url -> note("Metrics at " + url));
             Departure departure = new Departure(node, drainSeconds, this::note);

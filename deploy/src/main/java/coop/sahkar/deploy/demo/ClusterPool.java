@@ -236,7 +236,7 @@ public final class ClusterPool implements AutoCloseable {
                                 memory,
                                 folder.path(),
                                 null,
-                                List.of());
+                                NodeProcess.REMOTE_CODECS);
                 worker.start();
                 workers.add(worker);
             }

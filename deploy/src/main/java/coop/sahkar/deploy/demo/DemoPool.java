@@ -70,6 +70,7 @@ public final class DemoPool implements AutoCloseable {
     private final List<LongWay> ways = new ArrayList<>();
     private @Nullable Publication publication;
     private String modelId = "";
+    private boolean remoteCodecs;
 
     /**
      * The workers of a demo.
@@ -114,19 +115,20 @@ public final class DemoPool implements AutoCloseable {
      * @throws DemoException in a sentence, if it cannot be started
      */
     public static DemoPool start(Policy policy) {
-        return start(policy, null);
+        return start(policy, null, Time.system());
     }
 
     /**
      * The same.
      *
      * @param internet gives each worker a machine of its own; null: all share this one
+     * @param time the coordinator's clock; the workers get its timeout factor
      */
-    public static DemoPool start(Policy policy, @Nullable SmallInternet internet) {
+    public static DemoPool start(Policy policy, @Nullable SmallInternet internet, Time time) {
         try {
             DemoFolder folder = DemoFolder.make(Path.of(System.getProperty("java.io.tmpdir")));
             try {
-                return start(folder, policy, internet);
+                return start(folder, policy, internet, time);
             } catch (CoordinatorException | GatewayException e) {
                 folder.close();
                 throw new DemoException(String.valueOf(e.getMessage()), e);
@@ -137,12 +139,12 @@ public final class DemoPool implements AutoCloseable {
     }
 
     private static DemoPool start(
-            DemoFolder folder, Policy policy, @Nullable SmallInternet internet) {
+            DemoFolder folder, Policy policy, @Nullable SmallInternet internet, Time time) {
         Coordinator coordinator =
                 Coordinator.start(
                         CoordinatorOptions.single("demo", folder.path().resolve("coordinator"))
                                 .withPolicy(policy),
-                        Time.system());
+                        time);
         try {
             String host = internet == null ? LOOPBACK : internet.here();
             Gateway gateway = gateway(coordinator, host);
@@ -232,6 +234,11 @@ public final class DemoPool implements AutoCloseable {
         coordinator.freezePlacement();
     }
 
+    /** Makes workers that start from now on encode hidden states as separate machines do. */
+    public void useRemoteCodecs() {
+        remoteCodecs = true;
+    }
+
     /** What a worker lends for KV and buffers. */
     private long roomBytes(ModelSizes sizes, int stages) {
         int blocks = sizes.blockBytes().size();
@@ -246,9 +253,13 @@ public final class DemoPool implements AutoCloseable {
         if (internet != null) {
             internet.join(id);
         }
-        List<String> listen = crew.far() ? far() : List.of();
+        List<String> options = new ArrayList<>(crew.far() ? far() : List.of());
+        if (crew.far() || remoteCodecs) {
+            options.addAll(NodeProcess.REMOTE_CODECS);
+        }
+        options.add("--timeout-factor=" + coordinator.time().timeoutFactor());
         return NodeProcess.prepare(
-                launcher, id, crew, address(), memory, folder.path(), internet, listen);
+                launcher, id, crew, address(), memory, folder.path(), internet, options);
     }
 
     /** Options of a worker that others reach by the long way. */

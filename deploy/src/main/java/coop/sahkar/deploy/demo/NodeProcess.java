@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.demo;
 
 import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.worker.ring.RingOptions;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -19,6 +20,10 @@ final class NodeProcess implements AutoCloseable {
     /** Variables that the launcher reads, not a command. */
     private static final Set<String> FOR_EACH_JVM =
             Set.of(StartRecorder.VARIABLE, "SAHKAR_JAVA_OPTS");
+
+    /** Options that give a worker on loopback the codecs that separate machines negotiate. */
+    static final List<String> REMOTE_CODECS =
+            RingOptions.REMOTE_CODECS.stream().map(codec -> "--codec=" + codec).toList();
 
     private static final int END_SECONDS = 5;
     private static final int SHOWN_LOG_LINES = 10;
@@ -85,7 +90,7 @@ final class NodeProcess implements AutoCloseable {
         command.addAll(options);
         if (internet != null) {
             command.addAll(List.of("--listen", internet.address(id) + ":0"));
-            command.addAll(List.of("--expose-without-encryption", "--codec", "F32"));
+            command.add("--expose-without-encryption");
         }
         ProcessBuilder builder =
                 new ProcessBuilder(internet == null ? command : internet.inside(id, command))

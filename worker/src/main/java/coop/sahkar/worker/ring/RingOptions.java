@@ -35,6 +35,9 @@ public record RingOptions(
         int maxSessions,
         long sessionIdleMillis) {
 
+    /** The codecs offered to another machine by default, the best first. */
+    public static final List<HiddenCodec> REMOTE_CODECS = List.of(HiddenCodec.F16, HiddenCodec.F32);
+
     /** Wait before a peer that was lost is dialled again; doubled with each failure. */
     static final long FIRST_BACKOFF_MILLIS = 100;
 
@@ -93,7 +96,7 @@ public record RingOptions(
         return new RingOptions(
                 workerId,
                 List.of(HiddenCodec.F32, HiddenCodec.F16),
-                List.of(HiddenCodec.F16, HiddenCodec.F32),
+                REMOTE_CODECS,
                 5_000,
                 10_000,
                 5_000,

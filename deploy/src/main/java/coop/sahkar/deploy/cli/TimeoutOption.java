@@ -1,0 +1,32 @@
+package coop.sahkar.deploy.cli;
+
+import coop.sahkar.proto.time.Time;
+import picocli.CommandLine.Option;
+
+/** The option that stretches a node's failure detectors. */
+final class TimeoutOption {
+    @Option(
+            names = "--timeout-factor",
+            paramLabel = "N",
+            defaultValue = "1",
+            description =
+                    "Wait N times as long before a silent node counts as failed, for overloaded machines and slow links. Give all nodes of a pool the same factor, from 1 to "
+                            + Time.MAX_TIMEOUT_FACTOR
+                            + ". Default: ${DEFAULT-VALUE}.")
+    private int factor = 1;
+
+    /**
+     * The system clock with this factor.
+     *
+     * @throws CommandFailure if the factor is out of range
+     */
+    Time time() {
+        if (factor < 1 || factor > Time.MAX_TIMEOUT_FACTOR) {
+            throw new CommandFailure(
+                    ExitCode.USAGE,
+                    "--timeout-factor takes a number from 1 to %d."
+                            .formatted(Time.MAX_TIMEOUT_FACTOR));
+        }
+        return Time.system(factor);
+    }
+}
