@@ -39,9 +39,12 @@
         <test.together>4</test.together>
         <!-- The same where most of what they do is waiting. -->
         <test.waiters>5</test.waiters>
-        <!-- The same where each may start a pool of processes: more only starve each other. -->
+        <!-- The same where each may start a pool. -->
         <test.pools>3</test.pools>
+        <!-- Ends a test that hangs outside of a wait; waits have TestDefaults.HANG. -->
+        <test.timeout>20 m</test.timeout>
         <test.parallel>
+            junit.jupiter.execution.timeout.default = ${test.timeout}
             junit.jupiter.execution.parallel.enabled = true
             junit.jupiter.execution.parallel.mode.default = same_thread
             junit.jupiter.execution.parallel.mode.classes.default = concurrent
@@ -388,6 +391,7 @@
             <id>system</id>
             <properties>
                 <groups>system &amp; !campaign</groups>
+                <test.prepare>true</test.prepare>
                 <test.together>1</test.together>
                 <test.waiters>1</test.waiters>
                 <test.pools>1</test.pools>
@@ -399,6 +403,8 @@
             <properties>
                 <campaign>true</campaign>
                 <groups>any() | none()</groups>
+                <test.prepare>true</test.prepare>
+                <test.timeout>3 h</test.timeout>
                 <test.together>1</test.together>
                 <test.waiters>1</test.waiters>
                 <test.pools>1</test.pools>

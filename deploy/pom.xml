@@ -229,7 +229,7 @@
                             </target>
                         </configuration>
                     </execution>
-                    <!-- The end-to-end tests start hundreds of processes; they pass without this too, but later. -->
+                    <!-- The system stage and the campaign start hundreds of processes; they pass without this too, but later. -->
                     <execution>
                         <id>prepare</id>
                         <phase>pre-integration-test</phase>
@@ -237,7 +237,7 @@
                             <goal>run</goal>
                         </goals>
                         <configuration>
-                            <target unless="skipITs">
+                            <target if="test.prepare" unless="skipITs">
                                 <exec executable="sh">
                                     <arg value="-c"/>
                                     <arg value="&quot;$0&quot; prepare || echo 'The tests go on without, and take longer.'"/>

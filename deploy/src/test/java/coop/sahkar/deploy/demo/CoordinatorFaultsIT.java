@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.deploy.bench.CoordinatorFaultBench;
 import coop.sahkar.deploy.bench.CoordinatorFaultReport;
+import coop.sahkar.testing.SystemStage;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -22,6 +23,7 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /** Three coordinators as processes, which are killed while the pool works. */
+@SystemStage
 class CoordinatorFaultsIT {
     private static final int WORKERS = 5;
     private static final int STAGES = 3;

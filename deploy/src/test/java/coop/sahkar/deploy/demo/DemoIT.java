@@ -3,10 +3,10 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
@@ -15,7 +15,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The first thing a newcomer does, through real processes. */
 class DemoIT {
-    private static final Duration SOON = Duration.ofMinutes(5);
 
     private static final List<String> ONE_WORKER = List.of("demo", "--workers", "1");
 
@@ -42,6 +41,7 @@ class DemoIT {
     }
 
     @Test
+    @SystemStage
     void answersOutliveTheirWorkers() throws Exception {
         Distribution.Run run = sahkar.run("demo", "--chaos", "What is a worker?");
 
@@ -56,19 +56,19 @@ class DemoIT {
     void workersEndWithADemoThatIsKilled() throws Exception {
         Path err = scratch.resolve("killed-err.txt");
         Process demo = sahkar.start(scratch.resolve("killed-out.txt"), err, ONE_WORKER);
-        await().atMost(SOON).until(() -> Files.readString(err).contains("Running until Ctrl-C"));
+        await().until(() -> Files.readString(err).contains("Running until Ctrl-C"));
         assertThat(sahkar.workers()).hasSize(1);
 
         demo.destroyForcibly().waitFor();
 
-        await().atMost(SOON).until(() -> sahkar.workers().isEmpty());
+        await().until(() -> sahkar.workers().isEmpty());
     }
 
     @Test
     void workersEndWithADemoThatIsInterrupted() throws Exception {
         Path err = scratch.resolve("stopped-err.txt");
         Process demo = sahkar.start(scratch.resolve("stopped-out.txt"), err, ONE_WORKER);
-        await().atMost(SOON).until(() -> Files.readString(err).contains("Running until Ctrl-C"));
+        await().until(() -> Files.readString(err).contains("Running until Ctrl-C"));
 
         demo.destroy();
         demo.waitFor();

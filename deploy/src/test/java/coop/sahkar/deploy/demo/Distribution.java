@@ -1,33 +1,56 @@
 package coop.sahkar.deploy.demo;
 
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.ring.RingOptions;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 
-/** Runs bin/sahkar as it was built, for tests. */
+/**
+ * Runs bin/sahkar as it was built. By default its nodes have stretched failure detectors, and its
+ * workers encode hidden states as they would between separate machines.
+ */
 public final class Distribution {
     /** How a run ended. */
     public record Run(int exitCode, String out, String err) {}
 
-    private static final int LIMIT_SECONDS = 600;
+    private static final String CODECS =
+            RingOptions.REMOTE_CODECS.stream().map(Enum::name).collect(Collectors.joining(","));
 
     private static final String JAVA_OPTIONS = "SAHKAR_JAVA_OPTS";
 
     private final Path built;
     private final Path scratch;
     private final String javaOptions;
+    private final Map<String, String> settings;
 
     /**
      * @param scratch the home of what runs, and where its temporary files go
      */
     public Distribution(Path scratch) {
-        this(folder(), scratch, System.getenv().getOrDefault(JAVA_OPTIONS, ""));
+        this(scratch, System.getenv().getOrDefault(JAVA_OPTIONS, ""));
     }
 
-    private Distribution(Path built, Path scratch, String javaOptions) {
+    private Distribution(Path scratch, String javaOptions) {
+        this(
+                folder(),
+                scratch,
+                javaOptions,
+                Map.of(
+                        "SAHKAR_CODEC",
+                        CODECS,
+                        "SAHKAR_TIMEOUT_FACTOR",
+                        Integer.toString(TestDefaults.TIMEOUT_FACTOR)));
+    }
+
+    private Distribution(
+            Path built, Path scratch, String javaOptions, Map<String, String> settings) {
+        this.settings = settings;
         this.built = built;
         this.scratch = scratch;
         this.javaOptions = javaOptions;
@@ -35,12 +58,17 @@ public final class Distribution {
 
     /** Whose JVMs compile as they do for a donor, not as suits a short test. */
     public static Distribution lasting(Path scratch) {
-        return new Distribution(folder(), scratch, "");
+        return new Distribution(scratch, "");
     }
 
-    /** The same of another build. */
+    /** With the product's own timeouts, for tests of failure detection. */
+    public Distribution withDefaultTimeouts() {
+        return new Distribution(built, scratch, javaOptions, Map.of("SAHKAR_CODEC", CODECS));
+    }
+
+    /** Another build, with its own timeouts: a released one has no timeout factor. */
     public Distribution of(Path otherBuild) {
-        return new Distribution(otherBuild, scratch, javaOptions);
+        return new Distribution(otherBuild, scratch, javaOptions, settings).withDefaultTimeouts();
     }
 
     /** Starts a command with nothing on its input and temporary files in the scratch folder. */
@@ -61,6 +89,7 @@ public final class Distribution {
         builder.environment().keySet().removeIf(name -> name.startsWith("SAHKAR_"));
         builder.environment()
                 .put(JAVA_OPTIONS, "-Djava.io.tmpdir=" + temporary() + " " + javaOptions);
+        builder.environment().putAll(settings);
         builder.environment().put("HOME", scratch.toString());
         builder.environment().put("JAVA_HOME", System.getProperty("java.home"));
         return builder;
@@ -86,7 +115,7 @@ public final class Distribution {
         Path out = scratch.resolve("out.txt");
         Path err = scratch.resolve("err.txt");
         Process process = start(out, err, List.of(arguments));
-        if (!process.waitFor(LIMIT_SECONDS, TimeUnit.SECONDS)) {
+        if (!process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)) {
             process.destroyForcibly();
             throw new AssertionError("still running: " + Files.readString(err));
         }

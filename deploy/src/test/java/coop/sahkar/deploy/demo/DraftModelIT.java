@@ -4,18 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.governance.Policy;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.file.Path;
-import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /** A small model guesses for a large one whose workers are far from each other. */
+@SystemStage
 class DraftModelIT {
     private static final int DELAY_MILLIS = 25;
     private static final int TOKENS = 80;
@@ -60,7 +62,7 @@ class DraftModelIT {
     @Test
     void mostTokensAreGuessedAndTheAnswerIsTheSame() throws Exception {
         Path model = Distribution.bundledModel();
-        try (DemoPool pool = DemoPool.start(Policy.DEFAULT)) {
+        try (DemoPool pool = DemoPool.start(Policy.DEFAULT, null, TestDefaults.TIME)) {
             DemoPool.Crew crew = new DemoPool.Crew(3, 1, 0, true, null);
             pool.serve(Distribution.launcher(), model, crew, 3, _ -> {});
             pool.delay(DELAY_MILLIS);
@@ -71,12 +73,11 @@ class DraftModelIT {
             try (DemoDraft _ = DemoDraft.give(pool, small)) {
                 // Not on every answer while a machine is busy, or where a spare head has it yet to
                 // load.
-                await().atMost(Duration.ofMinutes(5))
-                        .untilAsserted(() -> {
-                            JsonNode drafted = ask(pool);
-                            assertThat(text(drafted)).isEqualTo(text(before));
-                            assertThat(guessed(drafted)).isGreaterThan(TOKENS / 2);
-                        });
+                await().untilAsserted(() -> {
+                    JsonNode drafted = ask(pool);
+                    assertThat(text(drafted)).isEqualTo(text(before));
+                    assertThat(guessed(drafted)).isGreaterThan(TOKENS / 2);
+                });
             }
 
             Distribution.Run end =
@@ -91,7 +92,7 @@ class DraftModelIT {
                                     "--data",
                                     pool.folder().toString());
             assertThat(end.exitCode()).as(end.err()).isZero();
-            await().atMost(Duration.ofMinutes(5)).until(() -> !guesses(pool));
+            await().until(() -> !guesses(pool));
             assertThat(text(ask(pool))).isEqualTo(text(before));
         }
     }

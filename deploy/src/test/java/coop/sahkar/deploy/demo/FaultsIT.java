@@ -3,8 +3,10 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -17,9 +19,8 @@ import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
 /** Small campaigns of {@code sahkar faults} against real processes. */
+@SystemStage
 class FaultsIT {
-    private static final int MOST_MINUTES = 20;
-
     /** What a stage that stays computes again: the last position, and what was under way. */
     private static final double FEW_ROWS = 16;
 
@@ -30,12 +31,7 @@ class FaultsIT {
         JsonNode report = strike("--blows", "3", "--context", "200", "--tokens", "40");
 
         assertWhole(report, 3);
-        // On a busy machine a stage that stays may be silent for so long that it is taken for lost.
-        assertThat(report.get("strikes").valueStream().map(strike -> strike.get("survivorRows")))
-                .anyMatch(rows -> rows.asInt() < FEW_ROWS);
-        if (Boolean.getBoolean("sahkar.campaign")) {
-            assertThat(report.get("survivor_rows_mean").asDouble()).isLessThan(FEW_ROWS);
-        }
+        assertThat(report.get("survivor_rows_mean").asDouble()).isLessThan(FEW_ROWS);
         assertThat(report.get("newcomer_rows_mean").asDouble()).isGreaterThan(200);
     }
 
@@ -46,7 +42,8 @@ class FaultsIT {
         Optional<String> obstacle = SmallInternet.obstacle();
         assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());
 
-        JsonNode report = strike("--cut", "--blows", "3", "--tokens", "40");
+        JsonNode report =
+                strike("--cut", "--timeout-factor", "1", "--blows", "3", "--tokens", "40");
 
         assertWhole(report, 3);
         assertThat(report.get("noticed_p50_millis").asDouble()).isPositive();
@@ -68,7 +65,7 @@ class FaultsIT {
         command.addAll(List.of(arguments));
         Distribution sahkar = new Distribution(scratch);
         Process process = sahkar.start(scratch.resolve("out.txt"), err, command);
-        boolean over = process.waitFor(MOST_MINUTES, TimeUnit.MINUTES);
+        boolean over = process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         process.destroyForcibly();
         assertThat(over).as(Files.readString(err)).isTrue();
         assertThat(process.exitValue()).as(Files.readString(err)).isZero();

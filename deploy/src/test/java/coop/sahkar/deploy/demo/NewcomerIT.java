@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.proto.v1.GroupReply;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.FileSystems;
@@ -20,8 +21,8 @@ import org.junit.jupiter.api.io.TempDir;
  * A coordinator that stands still while it joins. With the log it has all that the others will say:
  * they are quiet, so it is taken in only because they go on writing until it is.
  */
+@SystemStage
 class NewcomerIT {
-    private static final Duration SOON = Duration.ofMinutes(5);
     private static final String LOCAL = "127.0.0.1";
 
     /** Longer than the others wait for a sign of it before they begin anew. */
@@ -45,12 +46,11 @@ class NewcomerIT {
                                 folder,
                                 null)) {
             newcomer.start();
-            await("its log").atMost(SOON).pollInterval(Duration.ofMillis(2)).until(this::hasLog);
+            await("its log").pollInterval(Duration.ofMillis(2)).until(this::hasLog);
             newcomer.signal("STOP");
             Thread.sleep(STILL);
             newcomer.signal("CONT");
             await("two members")
-                    .atMost(SOON)
                     .until(() -> {
                         assertThat(newcomer.alive()).as(newcomer::lastWords).isTrue();
                         return pool.group("c1").map(GroupReply::getMembersCount).orElse(0) == 2;

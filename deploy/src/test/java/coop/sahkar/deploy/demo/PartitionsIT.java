@@ -2,22 +2,20 @@ package coop.sahkar.deploy.demo;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.deploy.bench.PartitionBench;
 import coop.sahkar.deploy.bench.PartitionReport;
 import coop.sahkar.deploy.e2e.NetworksHere;
 import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.testing.CampaignOnly;
 import java.time.Duration;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Three coordinators on machines of their own, between which the network breaks. */
 @CampaignOnly
-@ResourceLock(NetworksHere.ADDRESSES)
 class PartitionsIT {
     private static final int CLIENTS = 12;
 

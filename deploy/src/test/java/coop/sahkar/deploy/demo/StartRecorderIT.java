@@ -3,6 +3,7 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.DirectoryStream;
@@ -14,6 +15,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** What 'sahkar prepare' has recorded changes nothing but speed. */
+@SystemStage
 class StartRecorderIT {
     @TempDir private Path scratch = Path.of("");
 

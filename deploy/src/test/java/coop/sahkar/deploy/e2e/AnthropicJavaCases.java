@@ -46,11 +46,11 @@ final class AnthropicJavaCases implements AutoCloseable {
                                     .build())
                     .build();
 
-    private final TestPool pool;
+    private final Pool pool;
     private final String model;
     private final AnthropicClient anthropic;
 
-    AnthropicJavaCases(TestPool pool) {
+    AnthropicJavaCases(Pool pool) {
         this.pool = pool;
         this.model = pool.model().substring(0, pool.model().indexOf('@'));
         this.anthropic =

@@ -4,10 +4,11 @@ import static coop.sahkar.deploy.e2e.LetterChat.letters;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.e2e.LetterChat.Answer;
 import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufLayout;
@@ -42,6 +43,7 @@ import tools.jackson.databind.node.ObjectNode;
  * experts, or those of {@code -Dsahkar.test.architectures}.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SystemStage
 class ArchitecturesIT {
     private static final int STAGES = 3;
 

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
@@ -14,12 +15,10 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A worker whose memory goes bad is found by its answers, kept out, and let in again. */
 @EnabledOnOs(value = OS.LINUX, disabledReason = "needs /proc/PID/mem")
+@SystemStage
 class AuditIT {
     private static final int WORKERS = 6;
     private static final int STAGES = 2;
-
-    /** With a trial every second or so; on a busy machine each takes some seconds. */
-    private static final Duration FOUND = Duration.ofMinutes(5);
 
     @TempDir private static Path scratch = Path.of("");
 
@@ -34,9 +33,7 @@ class AuditIT {
 
             pool.run("policy", "set", "pool.audit_interval_millis=1000");
             long began = System.nanoTime();
-            await("the faulty worker to be found")
-                    .atMost(FOUND)
-                    .until(() -> !excluded(pool, faulty).isEmpty());
+            await("the faulty worker to be found").until(() -> !excluded(pool, faulty).isEmpty());
             System.err.printf(
                     "found after %d s: %s%n",
                     Duration.ofNanos(System.nanoTime() - began).toSeconds(), pool.run("workers"));
@@ -48,7 +45,6 @@ class AuditIT {
                     .as("what it earned until then")
                     .containsPattern("worker/" + faulty + " +exclusion");
             await("its donor to read why")
-                    .atMost(TestPool.SOON)
                     .until(() -> pool.node(faulty).output().contains("has excluded " + faulty));
             pool.awaitPresent(WORKERS - 1);
             for (int i = 0; i < 2 * WORKERS; i++) {

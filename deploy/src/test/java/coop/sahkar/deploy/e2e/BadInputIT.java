@@ -20,6 +20,7 @@ import coop.sahkar.proto.v1.ShardState;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerMessage;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.StatusRuntimeException;
 import io.grpc.stub.StreamObserver;
 import java.io.DataInputStream;
@@ -36,28 +37,18 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestInstance;
 
 /**
  * Everything wrong that can be sent to a running pool. Each gets a clear error, and somebody who
  * asks for stories all the while notices nothing.
  */
-@SharedPool.User
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
-class BadInputIT {
+class BadInputIT extends WithPool {
     private static final String CHAT = "/v1/chat/completions";
     private static final int HANG_UPS = Boolean.getBoolean("sahkar.campaign") ? 100 : 20;
 
-    private @Nullable TestPool running;
     private @Nullable Bystander bystander;
-
-    @BeforeAll
-    void start(TestPool pool) {
-        running = pool;
-    }
 
     @BeforeEach
     void somebodyElse() {
@@ -67,7 +58,7 @@ class BadInputIT {
     @AfterEach
     void nobodyElseNoticed() throws Exception {
         Objects.requireNonNull(bystander).assertUndisturbed();
-        await().atMost(TestPool.SOON).until(() -> pool().idle());
+        await().until(() -> pool().idle());
     }
 
     @Test
@@ -150,7 +141,7 @@ class BadInputIT {
                         .toByteArray();
         URI address = URI.create("ring://" + ringAddress(1));
         try (Socket socket = new Socket(address.getHost(), address.getPort())) {
-            socket.setSoTimeout((int) TestPool.SOON.toMillis());
+            socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
             DataOutputStream out = new DataOutputStream(socket.getOutputStream());
             out.write(new byte[] {'S', 'A', 'H', 'K', 'A', 'R', 0, 1});
             out.writeInt(hello.length);
@@ -174,7 +165,7 @@ class BadInputIT {
         WorkerControlGrpc.newStub(pool().channel())
                 .attach(heard)
                 .onNext(WorkerMessage.newBuilder().setHello(hello).build());
-        await().atMost(TestPool.SOON).until(() -> heard.over);
+        await().until(() -> heard.over);
         return heard.all.getLast().getRefused().getMessage();
     }
 
@@ -194,7 +185,7 @@ class BadInputIT {
         Manifest.Builder forged = truth.toBuilder().setName("forged");
         forged.getTensorsBuilder(3).getDataBuilder().setSha256(ByteString.copyFrom(new byte[32]));
         String id = publish(forged);
-        await().atMost(TestPool.SOON).until(() -> failures(id).size() >= 1);
+        await().until(() -> failures(id).size() >= 1);
         assertThat(failures(id)).allSatisfy(sentence -> assertThat(sentence).contains("digest"));
         pool().withdraw(id);
     }
@@ -265,9 +256,5 @@ class BadInputIT {
 
     private String name() {
         return pool().model().replaceFirst("@.*", "");
-    }
-
-    private TestPool pool() {
-        return Objects.requireNonNull(running);
     }
 }

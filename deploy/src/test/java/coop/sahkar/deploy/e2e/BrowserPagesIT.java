@@ -1,13 +1,13 @@
 package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
 import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.coordinator.log.PoolBackup;
+import coop.sahkar.deploy.demo.Distribution;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -17,6 +17,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 /** People talk with a pool and look at it in a browser. Skips, loudly, where there is none. */
 class BrowserPagesIT extends InBrowser {
@@ -30,15 +31,21 @@ class BrowserPagesIT extends InBrowser {
             """;
 
     @Test
-    void aQuestionIsAnsweredAndTheRingMendsWhenAMachineFallsSilent() throws Exception {
-        pool().awaitTwoHolders(PARTS);
-        String key =
-                HostKey.read(pool().scratch().resolve("coordinator/coordinator")).orElseThrow();
-        try (Visitor asha = visitor(1000, 640, ColorScheme.LIGHT)) {
+    void aQuestionIsAnsweredAndTheRingMendsWhenAMachineFallsSilent(@TempDir Path folder)
+            throws Exception {
+        try (TestPool pool = TestPool.withDefaultTimeouts(folder, Pool.LOOPBACK)) {
+            chatThroughAFailure(TestPool.serving(pool, Distribution.bundledModel(), PARTS, PARTS));
+        }
+    }
+
+    private void chatThroughAFailure(TestPool pool) throws Exception {
+        pool.awaitTwoHolders(PARTS);
+        String key = HostKey.read(pool.scratch().resolve("coordinator/coordinator")).orElseThrow();
+        try (Visitor asha = visitor(pool, 1000, 640, ColorScheme.LIGHT)) {
             Page page = asha.page();
             asha.holds(key);
             asha.open("/");
-            assertThat(page.locator(".welcome").textContent()).contains(pool().address());
+            assertThat(page.locator(".welcome").textContent()).contains(pool.address());
             var field = page.locator(".composer textarea");
             field.fill("नमस्ते");
             field.dispatchEvent("keydown", Map.of("key", "Enter", "isComposing", true));
@@ -48,7 +55,7 @@ class BrowserPagesIT extends InBrowser {
             asha.picture("chat");
             asha.assertFine();
 
-            mend(asha);
+            mend(pool, asha);
             asha.picture("mended");
             int answers = page.locator("li.assistant").count();
             page.reload();
@@ -64,15 +71,15 @@ class BrowserPagesIT extends InBrowser {
      * A chat's next turn goes to the machines of the last one, unless others are clearly faster. So
      * one of them computes no more before the next question, until an answer has lost it.
      */
-    private void mend(Visitor visitor) throws Exception {
+    private void mend(TestPool pool, Visitor visitor) throws Exception {
         List<String> lost = List.of();
         for (int turn = 0; lost.isEmpty() && turn < MOST_TURNS; turn++) {
             Node silent =
-                    pool().node(
-                                    visitor.answer()
-                                            .locator(".stages .machine")
-                                            .allTextContents()
-                                            .getLast());
+                    pool.node(
+                            visitor.answer()
+                                    .locator(".stages .machine")
+                                    .allTextContents()
+                                    .getLast());
             silent.signal("STOP");
             try {
                 visitor.ask(QUESTION);
@@ -85,7 +92,7 @@ class BrowserPagesIT extends InBrowser {
                                 .toList();
             } finally {
                 silent.signal("CONT");
-                pool().awaitPresent(PARTS);
+                pool.awaitPresent(PARTS);
             }
         }
         assertThat(lost).as("what is said of a lost machine").isNotEmpty();
@@ -106,10 +113,7 @@ class BrowserPagesIT extends InBrowser {
 
     @Test
     void membersProposeAChangeAndVote() throws Exception {
-        await("votes to be known to all coordinators")
-                .atMost(TestPool.SOON)
-                .ignoreExceptionsMatching(e -> !(e instanceof AssertionError))
-                .untilAsserted(() -> pool().run("policy", "set", "votes.approval_percent=50"));
+        pool().awaitVotes();
         String key = key("asha", "member");
         key("bela", "member");
         key("chen", "member");

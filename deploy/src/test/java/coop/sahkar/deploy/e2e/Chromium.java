@@ -55,7 +55,7 @@ record Chromium(Playwright playwright, Browser browser) implements AutoCloseable
     }
 
     /** Somebody with a browser of his own that remembers nothing. */
-    Visitor visitor(TestPool pool, int width, int height, ColorScheme colours) {
+    Visitor visitor(Pool pool, int width, int height, ColorScheme colours) {
         return new Visitor(browser, pool.address(), width, height, colours);
     }
 

@@ -19,35 +19,26 @@ import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.ServerSocket;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The client's providers and the commands that use them, against a running pool. */
-@SharedPool.User
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
-class ClientProvidersIT {
-    private static final int LIMIT_SECONDS = 600;
+class ClientProvidersIT extends WithPool {
     private static final String BEGINNING = "members lend their machines";
 
     @TempDir private static Path scratch = Path.of("");
-    private @Nullable TestPool running;
-
-    @BeforeAll
-    void start(TestPool pool) {
-        running = pool;
-    }
+    @AutoClose private final Socket closedPort = new Socket();
 
     @Test
     void theGatewayAnswersAnOpenAiProviderAsThePoolAnswersItsClient() {
@@ -153,7 +144,7 @@ class ClientProvidersIT {
                                         .with(endless))) {
             assertThat(story.hasNext()).isTrue();
             story.cancel();
-            await().atMost(TestPool.SOON).until(() -> pool().idle());
+            await().until(() -> pool().idle());
         }
     }
 
@@ -219,7 +210,7 @@ class ClientProvidersIT {
         } catch (IOException closed) {
             // A command that reads nothing may have closed its input already.
         }
-        if (!process.waitFor(LIMIT_SECONDS, TimeUnit.SECONDS)) {
+        if (!process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)) {
             process.destroyForcibly();
             throw new AssertionError("still running: " + Files.readString(err));
         }
@@ -234,13 +225,11 @@ class ClientProvidersIT {
                 .build();
     }
 
-    private static String nowhere() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return "127.0.0.1:" + socket.getLocalPort();
+    /** An address that refuses connections: its port stays bound, but nothing listens on it. */
+    private String nowhere() throws IOException {
+        if (!closedPort.isBound()) {
+            closedPort.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
         }
-    }
-
-    private TestPool pool() {
-        return Objects.requireNonNull(running);
+        return Pool.LOOPBACK + ":" + closedPort.getLocalPort();
     }
 }

@@ -4,14 +4,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.testing.SystemStage;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
 /**
  * The pool of the distribution's compose file: it answers, also after its coordinator was killed,
  * and ends well.
  */
-@ResourceLock(NetworksHere.ADDRESSES)
+@SystemStage
 class ContainerIT {
     private static final String MODEL =
             "/opt/sahkar/models/sahkar-tiny/sahkar-tiny-Q8_0.gguf"; // in the image
@@ -54,7 +54,6 @@ class ContainerIT {
     private static void awaitReady(Containers containers) {
         Http gateway = containers.gateway(COORDINATOR);
         await("the coordinator")
-                .atMost(TestPool.SOON)
                 .ignoreExceptions()
                 .until(() -> gateway.get("/health/ready").statusCode() == 200);
     }
@@ -62,7 +61,6 @@ class ContainerIT {
     private static void awaitAnswer(Containers containers) {
         Http gateway = containers.gateway(COORDINATOR);
         await("an answer")
-                .atMost(TestPool.SOON)
                 .untilAsserted(() ->
                         assertThat(gateway.post("/v1/chat/completions", QUESTION).body())
                                 .contains("A worker is a computer"));

@@ -4,26 +4,20 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceRequest;
+import coop.sahkar.proto.HiddenCodec;
 import java.util.List;
-import java.util.Objects;
 import java.util.function.Function;
 import java.util.stream.IntStream;
-import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestInstance;
 
 /** Many requests at once: each gets what it would get alone. */
-@SharedPool.User
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
-class CrowdIT {
+class CrowdIT extends WithPool {
     private static final int TOGETHER = 24;
 
-    private @Nullable TestPool running;
-
-    @BeforeAll
-    void start(TestPool pool) {
-        running = pool;
+    /** Exactness is under test, so the links must not round. */
+    @Override
+    void populate(InProcessPool empty) throws Exception {
+        empty.serve(STAGES, List.of(HiddenCodec.F32));
     }
 
     @Test
@@ -51,9 +45,5 @@ class CrowdIT {
         }
         System.out.printf("%d of %d texts are the same alone and together%n", same, TOGETHER);
         return same;
-    }
-
-    private TestPool pool() {
-        return Objects.requireNonNull(running);
     }
 }

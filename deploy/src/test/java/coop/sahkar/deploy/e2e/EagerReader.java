@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Asks the same again and again, and notices any word that is not as it was, and every pause. */
 final class EagerReader implements AutoCloseable {
-    private final TestPool pool;
+    private final Pool pool;
     private final String expected;
     private final AtomicInteger answers = new AtomicInteger();
     private final Thread thread;
@@ -19,14 +19,14 @@ final class EagerReader implements AutoCloseable {
     private final AtomicLong longestPauseNanos = new AtomicLong();
     private volatile @Nullable Throwable fault;
 
-    private EagerReader(TestPool pool, String expected) {
+    private EagerReader(Pool pool, String expected) {
         this.pool = pool;
         this.expected = expected;
         this.thread = Thread.ofVirtual().unstarted(this::read);
     }
 
     /** Begins to ask for a story. */
-    static EagerReader start(TestPool pool, String expected) {
+    static EagerReader start(Pool pool, String expected) {
         EagerReader reader = new EagerReader(pool, expected);
         reader.thread.start();
         return reader;
@@ -74,7 +74,7 @@ final class EagerReader implements AutoCloseable {
     @Override
     public void close() {
         enough = true;
-        await().atMost(TestPool.SOON).until(() -> !thread.isAlive());
+        await().until(() -> !thread.isAlive());
         int _ = answers();
     }
 }

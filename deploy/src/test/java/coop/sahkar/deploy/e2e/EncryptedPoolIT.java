@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.Inet4Address;
 import java.net.InetAddress;
@@ -99,7 +100,7 @@ class EncryptedPoolIT {
     }
 
     private static void awaitSaid(Path out, String words) {
-        await().atMost(TestPool.SOON)
+        await().atMost(TestDefaults.HANG)
                 .untilAsserted(() -> assertThat(Files.readString(out)).contains(words));
     }
 
@@ -158,7 +159,7 @@ class EncryptedPoolIT {
         assertThat(operated(first, "identity", "list"))
                 .contains("worker/w1", "client/publisher", "coordinator/c2")
                 .doesNotContain("worker/w2");
-        await().atMost(TestPool.SOON)
+        await().atMost(TestDefaults.HANG)
                 .until(() -> ran("ledger", "-c", second.gateway(), "--ca", ca).contains("w1"));
         for (Process process : processes) {
             assertThat(process.info().commandLine().orElse("")).doesNotContain("sahkar-join-");
@@ -262,7 +263,7 @@ class EncryptedPoolIT {
         String books = scratch.resolve("books.csv").toString();
         assertThat(elsewhere(first, List.of("ledger", "export", books), "").exitCode()).isZero();
         await("the books to have what was asked")
-                .atMost(TestPool.SOON)
+                .atMost(TestDefaults.HANG)
                 .until(() ->
                         elsewhere(first, List.of("ledger", "statement", "w1"), "").exitCode() == 0);
         assertThat(Path.of(books)).isNotEmptyFile();
@@ -272,7 +273,7 @@ class EncryptedPoolIT {
     private void cluster(Member first, Path last) {
         for (String next : List.of("c2", "c1")) {
             // A hand-over has two seconds; on a busy machine it is asked for again.
-            await().atMost(TestPool.SOON)
+            await().atMost(TestDefaults.HANG)
                     .untilAsserted(() -> {
                         operated(first, "coordinator", "transfer", next);
                         assertThat(operated(first, "coordinator", "status").lines())

@@ -6,6 +6,8 @@ import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.docs.Example;
 import coop.sahkar.deploy.docs.Page;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -15,36 +17,30 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.TestInstance;
-import org.junit.jupiter.api.TestInstance.Lifecycle;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Examples of the documentation do what their readers expect, with a pool that is there. */
-@SharedPool.User
-@TestInstance(Lifecycle.PER_CLASS)
-class ExamplesIT {
-    private TestPool pool;
+@SystemStage
+class ExamplesIT extends WithPool {
     private String key = "";
 
     @BeforeAll
-    void start(TestPool shared) {
-        pool = shared;
-        pool.awaitServed();
-        pool.run("keys", "create", "--account", "asha", "--label", "example");
-        key = pool.run("keys", "list").replaceFirst("(?s).*?(key-[0-9a-f]+).*", "$1");
+    void start() {
+        pool().run("keys", "create", "--account", "asha", "--label", "example");
+        key = pool().run("keys", "list").replaceFirst("(?s).*?(key-[0-9a-f]+).*", "$1");
     }
 
     /** What comes next needs no key. */
     @AfterEach
     void openAgain() {
-        pool.run(
-                "policy",
-                "set",
-                "anonymous=on",
-                "tiers.anonymous.requests_per_minute=0",
-                "tiers.member.tokens_per_day=0");
+        pool().run(
+                        "policy",
+                        "set",
+                        "anonymous=on",
+                        "tiers.anonymous.requests_per_minute=0",
+                        "tiers.member.tokens_per_day=0");
     }
 
     static Stream<Example> examples() throws IOException {
@@ -55,15 +51,15 @@ class ExamplesIT {
     @MethodSource("examples")
     void runs(Example example, @TempDir Path folder) throws Exception {
         Example here =
-                example.with("127.0.0.1:7311", pool.address())
+                example.with("127.0.0.1:7311", pool().address())
                         .with("key-0f3a6c1d2b4e5f60", key)
-                        .with("old-model", pool.model())
+                        .with("old-model", pool().model())
                         .with("(?=books\\.csv|pool\\.backup)", folder + "/");
         Map<String, String> environment =
                 Map.of(
                         "HOME", folder.toString(),
-                        "SAHKAR_COORDINATOR", pool.address(),
-                        "SAHKAR_DATA", pool.scratch().resolve("coordinator").toString());
+                        "SAHKAR_COORDINATOR", pool().address(),
+                        "SAHKAR_DATA", pool().scratch().resolve("coordinator").toString());
         if (here.onlySahkar()) {
             for (List<String> arguments : here.commands()) {
                 Inside.Run run = Inside.run(environment, arguments.toArray(String[]::new));
@@ -88,7 +84,7 @@ class ExamplesIT {
                         .redirectErrorStream(true)
                         .redirectOutput(said.toFile())
                         .start();
-        boolean ended = process.waitFor(TestPool.SOON.toSeconds(), TimeUnit.SECONDS);
+        boolean ended = process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         process.destroyForcibly();
         assertThat(ended).as("it ends; it said %s", Files.readString(said)).isTrue();
         assertThat(process.exitValue()).as(Files.readString(said)).isZero();

@@ -3,10 +3,11 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.deploy.cli.ExitCode;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A full disk is said in a sentence, and all is well once there is room. */
+@SystemStage
 class FullDiskIT {
     private static final int ROOM_KILOBYTES = 200_000;
     private static final int COORDINATOR_KILOBYTES = 8_000;
@@ -39,12 +41,11 @@ class FullDiskIT {
             pool.startWorker("worker-1");
             pool.awaitPresent(1);
             try (Publication model = publish(pool, "tiny")) {
-                await().atMost(TestPool.SOON)
-                        .until(() -> explanation(pool).contains("disk space: worker-1 can take"));
+                await().until(() -> explanation(pool).contains("disk space: worker-1 can take"));
 
                 disk.grow(ROOM_KILOBYTES);
 
-                await().atMost(TestPool.SOON).until(() -> ready(pool));
+                await().until(() -> ready(pool));
                 assertThat(
                                 pool.client()
                                         .complete(Questions.brief(model.modelId(), "Who are you?"))
@@ -60,15 +61,14 @@ class FullDiskIT {
             Node worker = pool.startWorker("worker-1", "--disk", "2000000");
             pool.awaitPresent(1);
             try (Publication model = publish(pool, "tiny")) {
-                await().atMost(TestPool.SOON)
-                        .until(() -> explanation(pool).contains("lend more with --disk"));
+                await().until(() -> explanation(pool).contains("lend more with --disk"));
                 assertThat(bytesUnder(scratch.resolve("worker-1/worker/shards")))
                         .isLessThanOrEqualTo(2_000_000);
 
                 worker.close();
                 pool.startWorker("worker-1", "--disk", "20M");
 
-                await().atMost(TestPool.SOON).until(() -> ready(pool));
+                await().until(() -> ready(pool));
                 assertThat(bytesUnder(scratch.resolve("worker-1/worker/shards")))
                         .isBetween(2_000_000L, 20L << 20);
                 assertThat(model.modelId()).isEqualTo(pool.shards().getFirst().getModelId());
@@ -110,13 +110,13 @@ class FullDiskIT {
 
             assertThat(refusal).hasMessageContaining("No space left").hasMessageContaining("log");
             TimeLimit.check("the slowest publishing", slowest, ANSWER_BOUND);
-            await("its end").atMost(TestPool.SOON).until(() -> !coordinator.alive());
+            await("its end").until(() -> !coordinator.alive());
             assertThat(coordinator.exitCode()).isEqualTo(ExitCode.LOG_FAILED);
             assertThat(coordinator.output()).contains("No space left").contains("start");
 
             disk.fill();
             try (Node tooEarly = pool.launchCoordinator()) {
-                await("its end").atMost(TestPool.SOON).until(() -> !tooEarly.alive());
+                await("its end").until(() -> !tooEarly.alive());
                 assertThat(tooEarly.exitCode()).isEqualTo(ExitCode.LOG_FAILED);
             }
 

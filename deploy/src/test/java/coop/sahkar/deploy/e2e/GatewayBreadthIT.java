@@ -11,17 +11,13 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestInstance;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.ObjectMapper;
 import tools.jackson.databind.node.ObjectNode;
@@ -29,9 +25,7 @@ import tools.jackson.databind.node.ObjectNode;
 /**
  * What the gateway offers beyond plain chats, with real workers: forms, chances, tokens, Ollama.
  */
-@SharedPool.User
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
-class GatewayBreadthIT {
+class GatewayBreadthIT extends WithPool {
     private static final ObjectMapper JSON = new ObjectMapper();
     private static final String CHAT = "/v1/chat/completions";
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
@@ -42,17 +36,6 @@ class GatewayBreadthIT {
 
     private static final int AT_A_TIME = 6;
     private static final int ANSWER_TOKENS = 220;
-
-    private @Nullable TestPool running;
-
-    @BeforeAll
-    void start(TestPool pool) {
-        running = pool;
-    }
-
-    private TestPool pool() {
-        return Objects.requireNonNull(running);
-    }
 
     private ObjectNode ask(String question) {
         ObjectNode body = JSON.createObjectNode().put("model", pool().model());

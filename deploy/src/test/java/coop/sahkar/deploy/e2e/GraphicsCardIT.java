@@ -3,12 +3,13 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -23,6 +24,7 @@ import org.junit.jupiter.api.io.TempDir;
  * A graphics card computes one of three parts: a real one, or one that the processor plays, which
  * Debian's {@code mesa-vulkan-drivers} brings. Skips loudly where there is neither.
  */
+@SystemStage
 class GraphicsCardIT {
     private static final int TOKENS_BEFORE = 8;
 
@@ -96,7 +98,7 @@ class GraphicsCardIT {
     }
 
     private static void awaitWord(Node node, String word) {
-        await(word).atMost(TestPool.SOON).until(() -> node.output().contains(word));
+        await(word).until(() -> node.output().contains(word));
     }
 
     /** How llama.cpp is told to take a card that the processor plays. */

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.e2e;
 
+import coop.sahkar.testing.TestDefaults;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
@@ -17,8 +18,8 @@ import java.util.function.Consumer;
 
 /** Raw HTTP to a gateway. */
 final class Http {
-    private static final Duration LIMIT = Duration.ofMinutes(10);
-    private static final int LIMIT_MILLIS = 300_000;
+    private static final Duration LIMIT = TestDefaults.HANG;
+    private static final int LIMIT_MILLIS = (int) LIMIT.toMillis();
 
     /** Not what the JDK does by itself: its change to HTTP/2 in the open is not what is tested. */
     private final HttpClient client =
@@ -37,6 +38,18 @@ final class Http {
 
     HttpResponse<String> post(String path, String body) throws IOException, InterruptedException {
         return client.send(request(path, body), HttpResponse.BodyHandlers.ofString());
+    }
+
+    /** Requests a chat completion of one token with an API key. */
+    HttpResponse<String> chat(String model, String key) throws IOException, InterruptedException {
+        String body =
+                "{\"model\":\"%s\",\"max_tokens\":1,\"messages\":[{\"role\":\"user\",\"content\":\"Hi\"}]}"
+                        .formatted(model);
+        HttpRequest request =
+                HttpRequest.newBuilder(request("/v1/chat/completions", body), (_, _) -> true)
+                        .header("authorization", "Bearer " + key)
+                        .build();
+        return client.send(request, HttpResponse.BodyHandlers.ofString());
     }
 
     HttpResponse<String> get(String path) throws IOException, InterruptedException {

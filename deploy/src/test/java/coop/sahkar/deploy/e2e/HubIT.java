@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.gguf.TensorType;
@@ -15,7 +16,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.DigestInputStream;
 import java.security.MessageDigest;
-import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.stream.Stream;
@@ -26,10 +26,10 @@ import org.junit.jupiter.api.io.TempDir;
  * A model of a hub answers through machines of which none could hold it. With {@code
  * -Dsahkar.test.largeModel=true} it has 12 GB, and takes twice as much of the disk.
  */
+@SystemStage
 class HubIT {
     private static final int WORKERS = 3;
     private static final boolean LARGE = Boolean.getBoolean("sahkar.test.largeModel");
-    private static final Duration PATIENCE = LARGE ? Duration.ofHours(1) : TestPool.SOON;
 
     /** As many tokens as Gemma has; a worker's heap is small. */
     private static final int LARGEST_VOCABULARY = 262_144;
@@ -66,13 +66,13 @@ class HubIT {
                 TestPool pool = TestPool.start(scratch).withWorkers(half, hub.environment())) {
             start(pool, half);
             try (Node publisher = pool.running("publish", hub.model())) {
-                await("half of it to be fetched").atMost(PATIENCE).until(hub::holds);
+                await("half of it to be fetched").until(hub::holds);
                 for (int i = 1; i <= WORKERS; i++) {
                     pool.node("worker-" + i).kill();
                 }
                 hub.release();
                 start(pool, half);
-                await("the publisher's end").atMost(PATIENCE).until(() -> !publisher.alive());
+                await("the publisher's end").until(() -> !publisher.alive());
 
                 assertThat(publisher.exitCode()).as(publisher.output()).isZero();
                 assertThat(publisher.output()).contains("It takes about", "3 workers lend");
@@ -110,7 +110,7 @@ class HubIT {
     private static String asked(TestPool pool, LocalHub hub) throws Exception {
         try (Node asker =
                 pool.running("complete", "--model", hub.model(), "--max-tokens", "4", "members")) {
-            await("an answer").atMost(TestPool.SOON).until(() -> !asker.alive());
+            await("an answer").until(() -> !asker.alive());
             assertThat(asker.exitCode()).as(asker.output()).isZero();
             return asker.output();
         }

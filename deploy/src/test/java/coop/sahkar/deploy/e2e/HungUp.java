@@ -19,16 +19,15 @@ final class HungUp {
      * @param hangUp asks for a long answer and leaves it. OkHttp reads on for a tenth of a second
      *     before it hangs up, so a short one never is.
      */
-    static void isNoticed(TestPool pool, ClientCase.Check hangUp) throws Exception {
+    static void isNoticed(Pool pool, ClientCase.Check hangUp) throws Exception {
         Http http = new Http(pool.address());
         double before = count(http);
         await("an abandoned answer")
-                .atMost(TestPool.SOON)
                 .until(() -> {
                     hangUp.run();
                     return count(http) > before;
                 });
-        await("free workers").atMost(TestPool.SOON).until(pool::idle);
+        await("free workers").until(pool::idle);
     }
 
     private static double count(Http http) throws IOException, InterruptedException {

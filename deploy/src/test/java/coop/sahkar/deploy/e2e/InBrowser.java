@@ -1,24 +1,17 @@
 package coop.sahkar.deploy.e2e;
 
 import com.microsoft.playwright.options.ColorScheme;
+import coop.sahkar.testing.SystemStage;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.TestInstance;
-import org.junit.jupiter.api.TestInstance.Lifecycle;
-import org.junit.jupiter.api.parallel.ResourceAccessMode;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
-/** What people do in a browser with the pool that tests share. Skips, loudly, without a browser. */
-@SharedPool.User
-@TestInstance(Lifecycle.PER_CLASS)
-@ResourceLock(value = NetworksHere.ADDRESSES, mode = ResourceAccessMode.READ)
-abstract class InBrowser {
-    private TestPool pool;
+/** Base class of tests that use a pool's pages in a browser. Skips without a browser. */
+@SystemStage
+abstract class InBrowser extends WithPool {
     private Chromium chromium;
 
     @BeforeAll
-    void start(TestPool shared) {
-        pool = shared;
+    void start() {
         chromium = Chromium.start();
     }
 
@@ -29,13 +22,13 @@ abstract class InBrowser {
         }
     }
 
-    /** The pool whose pages are looked at. */
-    final TestPool pool() {
-        return pool;
-    }
-
     /** Somebody with a window of that size. */
     final Visitor visitor(int width, int height, ColorScheme colours) {
-        return chromium.visitor(pool, width, height, colours);
+        return visitor(pool(), width, height, colours);
+    }
+
+    /** Like {@link #visitor(int, int, ColorScheme)}, at another pool. */
+    final Visitor visitor(Pool other, int width, int height, ColorScheme colours) {
+        return chromium.visitor(other, width, height, colours);
     }
 }

@@ -27,7 +27,6 @@ class InterruptedPublishIT {
                             .start();
             try {
                 await("publish to wait for workers")
-                        .atMost(TestPool.SOON)
                         .until(() -> Files.readString(said).contains("Blocks served"));
                 publisher.destroy();
                 assertThat(publisher.waitFor()).isNotZero();

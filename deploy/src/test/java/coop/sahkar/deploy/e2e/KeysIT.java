@@ -3,152 +3,78 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.InferenceRequest;
-import coop.sahkar.deploy.demo.Distribution;
-import java.io.IOException;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
-import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
-import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.ObjectMapper;
-import tools.jackson.databind.node.ObjectNode;
 
-/**
- * A pool of real processes that serves callers with keys only, everybody as talkative as can be.
- * Afterwards prompts, answers and keys are looked for in everything that was printed and in every
- * file.
- */
-class KeysIT {
-    private static final ObjectMapper JSON = new ObjectMapper();
-    private static final String MARKER = "Zwetschgendatschi-4711";
-    private static final String QUESTION = "Say: Mina likes the turtle 7. " + MARKER;
+/** API keys from creation to revocation, in a pool that refuses anonymous callers. */
+class KeysIT extends WithPool {
+    @Override
+    void populate(InProcessPool empty) throws Exception {
+        empty.serve(1);
+    }
 
-    @TempDir private Path scratch = Path.of("");
-
-    private final List<String> secrets = new ArrayList<>(List.of(MARKER));
+    @BeforeAll
+    void requireKeys() {
+        pool().run("policy", "set", "anonymous=off", "tiers.trial.tokens_per_day=1");
+        pool().time().pause();
+    }
 
     @Test
-    void keysAreAskedForLimitedAndRevokedAndNothingThatWasSaidIsKept() throws Exception {
-        try (TestPool pool = TestPool.talkative(scratch)) {
-            pool.startWorker("worker-1", "-vv");
-            pool.startWorker("worker-2", "-vv");
-            pool.awaitPresent(2);
-            pool.publish(Distribution.bundledModel(), 2);
-            pool.run("policy", "set", "anonymous=off", "tiers.member.requests_per_minute=8");
-            String key = pool.run("keys", "create", "--account", "asha").strip();
-            secrets.add(key);
-            asks(pool, key);
-            revokes(pool, key);
-            assertThat(pool.logs()).as("said everything").contains("DEBUG");
+    void aRequestNeedsAValidKeyOverHttpAndGrpc() throws Exception {
+        String key = pool().createKey("asha");
+        assertThat(chat("none").statusCode()).isEqualTo(401);
+        assertThat(chat("sk-sahkar-" + "0".repeat(48)).statusCode()).isEqualTo(401);
+        assertThat(chat(key).statusCode()).isEqualTo(200);
+
+        InferenceRequest request = Questions.tiny(pool().model(), "What is a worker?");
+        assertThatThrownBy(() -> pool().client().complete(request))
+                .isInstanceOf(InferenceException.Unauthorized.class);
+        try (InferenceClient asha =
+                InferenceClient.builder().addresses(List.of(pool().address())).key(key).build()) {
+            assertThat(asha.complete(request).text()).isNotBlank();
         }
-        nothingIsKept();
+        assertThat(pool().run("usage")).contains("asha", "member");
     }
 
-    private void asks(TestPool pool, String key) throws Exception {
-        assertThat(chat(pool, "none", "").statusCode()).isEqualTo(401);
-        try (InferenceClient stranger = InferenceClient.connect(pool.address());
-                InferenceClient asha =
-                        InferenceClient.builder()
-                                .addresses(List.of(pool.address()))
-                                .key(key)
-                                .build()) {
-            InferenceRequest request = Questions.brief(pool.model(), QUESTION);
-            assertThatThrownBy(() -> stranger.complete(request))
-                    .isInstanceOf(InferenceException.Unauthorized.class);
-            Completion answer = asha.complete(request);
-            said(answer.text());
-        }
-        JsonNode whole = JSON.readTree(chat(pool, key, "").body());
-        said(whole.at("/choices/0/message/content").stringValue());
-        assertThat(chat(pool, key, "stream").body()).contains("data: [DONE]");
-        assertThat(chat(pool, key, MARKER).statusCode()).isEqualTo(200); // an unknown field
-        HttpResponse<String> wrong = post(pool, key, "/v1/chat/completions", "{\"" + MARKER);
-        assertThat(wrong.statusCode()).isEqualTo(400);
-        ObjectNode kept = JSON.createObjectNode().put("model", pool.model()).put("input", QUESTION);
-        assertThat(post(pool, key, "/v1/responses", kept.toString()).statusCode()).isEqualTo(200);
-        ObjectNode plain =
-                JSON.createObjectNode().put("model", pool.model()).put("prompt", QUESTION);
-        assertThat(post(pool, key, "/api/generate", plain.toString()).statusCode()).isEqualTo(200);
-        assertThat(pool.run("usage")).contains("asha", "member");
-        HttpResponse<String> last = chat(pool, key, "");
-        for (int i = 0; i < 40 && last.statusCode() == 200; i++) {
-            last = chat(pool, key, "");
-        }
-        assertThat(last.statusCode()).isEqualTo(429);
-        assertThat(last.headers().firstValueAsLong("retry-after").orElse(0)).isBetween(1L, 61L);
+    @Test
+    void aRevokedKeyIsRefusedAtOnce() throws Exception {
+        String key = pool().createKey("bela");
+        assertThat(chat(key).statusCode()).isEqualTo(200);
+        String list = pool().run("keys", "list");
+        assertThat(list).doesNotContain(key);
+        String row = list.lines().filter(line -> line.contains("bela")).findFirst().orElseThrow();
+        assertThat(row).contains("good");
+
+        pool().run("keys", "revoke", row.substring(0, row.indexOf(' ')));
+
+        assertThat(chat(key).statusCode()).isEqualTo(401);
     }
 
-    private void said(String answer) {
-        assertThat(answer.strip()).hasSizeGreaterThan(12);
-        secrets.add(answer.strip());
+    @Test
+    void aDailyLimitEndsAtMidnightUtc() throws Exception {
+        String key = pool().createKey("chen", "--tier", "trial");
+        assertThat(chat(key).statusCode()).isEqualTo(200);
+        var now = pool().time().now();
+        var midnight = now.truncatedTo(ChronoUnit.DAYS).plus(Duration.ofDays(1));
+
+        pool().skip(Duration.between(now, midnight).minusSeconds(1));
+        HttpResponse<String> refused = chat(key);
+        assertThat(refused.statusCode()).as(refused.body()).isEqualTo(429);
+        assertThat(refused.headers().firstValue("retry-after")).hasValue("1");
+        assertThat(refused.headers().firstValue("x-should-retry")).hasValue("false");
+
+        pool().time().advance(Duration.ofSeconds(1));
+        assertThat(chat(key).statusCode()).isEqualTo(200);
     }
 
-    private void revokes(TestPool pool, String key) throws Exception {
-        String list = pool.run("keys", "list");
-        assertThat(list).contains("asha", "good").doesNotContain(key);
-        String id =
-                list.lines()
-                        .filter(line -> line.contains("asha"))
-                        .map(line -> line.substring(0, line.indexOf(' ')))
-                        .findFirst()
-                        .orElseThrow();
-        pool.run("keys", "revoke", id);
-        assertThat(chat(pool, key, "").statusCode()).isEqualTo(401);
-    }
-
-    private void nothingIsKept() throws IOException {
-        List<Path> files;
-        try (Stream<Path> all = Files.walk(scratch)) {
-            files = all.filter(Files::isRegularFile).toList();
-        }
-        assertThat(files).hasSizeGreaterThan(10);
-        for (Path file : files) {
-            String content = Files.readString(file, StandardCharsets.ISO_8859_1);
-            for (String secret : secrets) {
-                String bytes =
-                        new String(
-                                secret.getBytes(StandardCharsets.UTF_8),
-                                StandardCharsets.ISO_8859_1);
-                assertThat(content.contains(bytes)).as("%s in %s", secret, file).isFalse();
-            }
-        }
-    }
-
-    private static HttpResponse<String> chat(TestPool pool, String key, String more)
-            throws Exception {
-        ObjectNode body = JSON.createObjectNode().put("model", pool.model());
-        body.putArray("messages").addObject().put("role", "user").put("content", QUESTION);
-        body.put("max_tokens", 24).put("temperature", 0);
-        if (!more.isEmpty()) {
-            body.put(more, true);
-        }
-        return post(pool, key, "/v1/chat/completions", body.toString());
-    }
-
-    private static HttpResponse<String> post(TestPool pool, String key, String path, String body)
-            throws Exception {
-        try (HttpClient http = HttpClient.newHttpClient()) {
-            return http.send(
-                    HttpRequest.newBuilder(URI.create("http://" + pool.address() + path))
-                            .timeout(Duration.ofMinutes(5))
-                            .header("content-type", "application/json")
-                            .header("authorization", "Bearer " + key)
-                            .POST(HttpRequest.BodyPublishers.ofString(body))
-                            .build(),
-                    HttpResponse.BodyHandlers.ofString());
-        }
+    private HttpResponse<String> chat(String key) throws Exception {
+        return new Http(pool().address()).chat(pool().model(), key);
     }
 }

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.testing.TestDefaults;
 import dev.langchain4j.agent.tool.ToolExecutionRequest;
 import dev.langchain4j.agent.tool.ToolSpecification;
 import dev.langchain4j.data.embedding.Embedding;
@@ -54,10 +55,10 @@ final class LangChainCases {
                     .parameters(NUMBERS)
                     .build();
 
-    private final TestPool pool;
+    private final Pool pool;
     private final String model;
 
-    LangChainCases(TestPool pool) {
+    LangChainCases(Pool pool) {
         this.pool = pool;
         this.model = pool.model().substring(0, pool.model().indexOf('@'));
     }
@@ -155,7 +156,7 @@ final class LangChainCases {
         }
 
         ChatResponse whole() throws Exception {
-            return done.get(TestPool.SOON.toSeconds(), TimeUnit.SECONDS);
+            return done.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         }
     }
 
@@ -222,7 +223,8 @@ final class LangChainCases {
     private void hangsUp() throws Exception {
         ChatMessage story = UserMessage.from(Questions.STORY);
         HungUp.isNoticed(
-                pool, () -> assertThat(read(ask(400, story), 3).done).failsWithin(TestPool.SOON));
+                pool,
+                () -> assertThat(read(ask(400, story), 3).done).failsWithin(TestDefaults.HANG));
     }
 
     private static ChatRequest.Builder askToAdd() {

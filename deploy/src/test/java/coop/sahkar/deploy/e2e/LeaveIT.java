@@ -3,12 +3,13 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -19,6 +20,7 @@ import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.MethodOrderer;
 import org.junit.jupiter.api.Order;
@@ -31,9 +33,9 @@ import org.junit.jupiter.api.io.TempDir;
  * Donors who press Ctrl-C in the middle of an answer: whoever reads it gets the same text without
  * an error, and the worker leaves by itself.
  */
-@SharedPool.Abuser
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@SystemStage
 class LeaveIT {
     private static final int PIECES_BEFORE = 10;
     private static final int STAGES = 3;
@@ -41,7 +43,6 @@ class LeaveIT {
     private static final String WAITING = "Leaving: handing over ";
     private static final int READERS = 4;
     private static final int FEW_ROWS = 8;
-    private static final int MOST_LEAVING = 8;
     private static final int SHORT_SECONDS = 6;
 
     /** Ending a JVM on a busy machine takes a while. */
@@ -56,10 +57,15 @@ class LeaveIT {
     }
 
     @BeforeAll
-    void start(TestPool pool) throws Exception {
-        running = pool;
-        pool.roomyCrew(STAGES);
+    void start() throws Exception {
+        running = TestPool.serving(scratch, Distribution.bundledModel(), STAGES, STAGES);
+        pool().awaitTwoHolders(STAGES);
         unbroken = pool().client().complete(Questions.steady(pool().model())).text();
+    }
+
+    @AfterAll
+    void end() {
+        pool().close();
     }
 
     @Test
@@ -98,21 +104,21 @@ class LeaveIT {
             }
             leavers.forEach(LeaveIT::awaitLeft);
             awaitOneMore(reader);
-        } finally {
-            pool().roomyCrew(STAGES);
         }
+        for (Node leaver : leavers) {
+            pool().startWorker(leaver.id());
+        }
+        pool().awaitTwoHolders(STAGES);
     }
 
     @Test
     @Order(3)
-    @CampaignOnly
     void withSparesTheAnswerGoesOver() throws Exception {
         for (int i = 4; i <= 6; i++) {
             pool().startWorker("worker-" + i);
         }
         List<Long> again = new ArrayList<>();
-        for (int i = 0; i < STAGES || (i < MOST_LEAVING && !handedOver(again)); i++) {
-            int stage = i < STAGES ? i : STAGES - 1;
+        for (int stage = 0; stage < STAGES; stage++) {
             pool().awaitTwoHolders(2 * STAGES);
             Map<String, Long> rows = rowsAgain();
             StringBuilder before = new StringBuilder();
@@ -130,38 +136,32 @@ class LeaveIT {
             pool().startWorker(worker.id());
         }
         System.out.printf("rows computed again, by the stage that left: %s%n", again);
-        assertThat(handedOver(again))
-                .as("KV went over; only a machine that hangs for a moment computes instead")
-                .isTrue();
+        assertThat(again.subList(1, STAGES))
+                .as("every stage but the head hands over its KV cache")
+                .allSatisfy(rows -> assertThat(rows).isLessThanOrEqualTo(FEW_ROWS));
         pool().awaitTwoHolders(2 * STAGES);
-        await().atMost(TestPool.SOON).until(() -> pool().idle());
-    }
-
-    /** Whether one that was no head left without its rows being computed again. */
-    private static boolean handedOver(List<Long> again) {
-        return again.stream().skip(1).anyMatch(rows -> rows <= FEW_ROWS);
+        await().until(() -> pool().idle());
     }
 
     /** By worker, as each has reported from now on, when nothing runs. */
     private Map<String, Long> rowsAgain() {
         long marked = System.nanoTime();
         Map<String, Long> rows = new TreeMap<>();
-        await().atMost(TestPool.SOON)
-                .until(() -> {
-                    long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - marked);
-                    rows.clear();
-                    boolean anew = true;
-                    for (WorkerStatus worker : pool().status().getWorkersList()) {
-                        anew &= !worker.getPresent() || worker.getSilentMillis() < millis;
-                        worker.getShardsList()
-                                .forEach(shard ->
-                                        rows.merge(
-                                                worker.getHello().getWorkerId(),
-                                                shard.getRowsAgain(),
-                                                Long::sum));
-                    }
-                    return anew && pool().idle();
-                });
+        await().until(() -> {
+            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - marked);
+            rows.clear();
+            boolean anew = true;
+            for (WorkerStatus worker : pool().status().getWorkersList()) {
+                anew &= !worker.getPresent() || worker.getSilentMillis() < millis;
+                worker.getShardsList()
+                        .forEach(shard ->
+                                rows.merge(
+                                        worker.getHello().getWorkerId(),
+                                        shard.getRowsAgain(),
+                                        Long::sum));
+            }
+            return anew && pool().idle();
+        });
         return rows;
     }
 
@@ -177,12 +177,12 @@ class LeaveIT {
     void drainTellsItFromAnotherTerminal() throws Exception {
         Node worker = pool().node("worker-3");
         Node drain = pool().drain("worker-3");
-        await().atMost(TestPool.SOON).until(() -> !drain.alive());
+        await().until(() -> !drain.alive());
         assertThat(drain.exitCode()).as(drain.output()).isZero();
         assertThat(drain.output()).contains("It has left");
         awaitLeft(worker);
         Node again = pool().drain("worker-3");
-        await().atMost(TestPool.SOON).until(() -> !again.alive());
+        await().until(() -> !again.alive());
         assertThat(again.exitCode()).isNotZero();
         assertThat(again.output()).contains("No worker runs on the data folder");
     }
@@ -221,12 +221,10 @@ class LeaveIT {
         for (int i = 0; i < READERS; i++) {
             var _ = Thread.ofVirtual().start(() -> readWhileItGoes(two));
         }
-        await().atMost(TestPool.SOON)
-                .until(() -> two.shards().stream().anyMatch(shard -> shard.getSessions() > 0));
+        await().until(() -> two.shards().stream().anyMatch(shard -> shard.getSessions() > 0));
         two.node("worker-2").signal("STOP");
         worker.signal("TERM");
-        await().atMost(TestPool.SOON)
-                .until(() -> worker.output().substring(said).contains(WAITING));
+        await().until(() -> worker.output().substring(said).contains(WAITING));
         return worker;
     }
 
@@ -243,12 +241,12 @@ class LeaveIT {
     private static void awaitOneMore(EagerReader... readers) {
         for (EagerReader reader : readers) {
             int before = reader.answers();
-            await().atMost(TestPool.SOON).until(() -> reader.answers() > before);
+            await().until(() -> reader.answers() > before);
         }
     }
 
     private static void awaitLeft(Node worker) {
-        await().atMost(TestPool.SOON).until(() -> !worker.alive());
+        await().until(() -> !worker.alive());
         assertThat(worker.exitCode()).as(worker.output()).isZero();
     }
 

@@ -3,203 +3,154 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.deploy.demo.ClusterPool;
-import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
-import coop.sahkar.proto.v1.CreateKeyRequest;
-import coop.sahkar.proto.v1.GroupReply;
-import coop.sahkar.proto.v1.PolicySetting;
-import coop.sahkar.proto.v1.SetPolicyRequest;
-import java.io.IOException;
-import java.net.URI;
-import java.net.http.HttpClient;
-import java.net.http.HttpRequest;
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.proto.v1.ClusterGrpc;
+import coop.sahkar.proto.v1.GroupRequest;
+import coop.sahkar.proto.v1.TransferRequest;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.OptionalLong;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.Future;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
- * Keys that ask ten times as often as they may, each of three coordinators in turn. The campaign
- * has more of them, and asks for several minutes.
+ * Ten keys send ten times as many requests as they may, to three coordinators in turn. The clock is
+ * paused and moves only between rounds, so every count and every {@code Retry-After} is exact.
  */
-class LimitsIT {
-    private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
-    private static final int SECONDS = CAMPAIGN ? 130 : 9;
-    private static final int KEYS = CAMPAIGN ? 10 : 4;
+class LimitsIT extends WithPool {
+    private static final int KEYS = 10;
     private static final int PER_MINUTE = 20;
-    private static final int TIMES = 10;
-    private static final int EVERY_MILLIS = 60_000 / PER_MINUTE / TIMES;
+    private static final long ROUND_MILLIS = 60_000 / PER_MINUTE / 10;
+    private static final int SECONDS = Boolean.getBoolean("sahkar.campaign") ? 130 : 9;
 
-    /** The limits' window, and the half second that it may be late. */
-    private static final double WINDOW_SECONDS = 60.5;
+    /** The limiter counts in slices; a request leaves the window a minute after its slice ends. */
+    private static final long SLICE_MILLIS = 500;
 
-    /** How long a coordinator waits for the one that counts, before it counts itself. */
-    private static final double PATIENCE_SECONDS = 2;
+    private static final long WINDOW_MILLIS = 60_000 + SLICE_MILLIS;
 
-    /** What came of a request; seconds since the first of all. */
-    private record Seen(int status, double asked, double answered, int retryAfter) {}
+    private List<Http> gateways = List.of();
+    private int accounts;
 
-    private final HttpClient http =
-            HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+    @Override
+    void populate(InProcessPool empty) throws Exception {
+        empty.addCoordinator("c2");
+        empty.addCoordinator("c3");
+        empty.serve(1);
+        empty.run(
+                "policy", "set", "anonymous=off", "tiers.member.requests_per_minute=" + PER_MINUTE);
+        gateways = empty.gateways().stream().map(Http::new).toList();
+    }
+
+    @BeforeEach
+    void letTheClockRun() {
+        pool().time().resume();
+    }
 
     @Test
-    void whatPassesIsTheLimitWhicheverCoordinatorIsAsked() throws Exception {
-        try (http;
-                ClusterPool pool = ClusterPool.start(Distribution.launcher())) {
-            pool.add("c2");
-            pool.add("c3");
-            pool.serve(Distribution.bundledModel(), 1, 1);
-            List<String> keys = keys(pool);
-            long term = term(pool);
-            List<List<Seen>> seen = ask(pool, keys);
-            boolean counted = term == term(pool) && seen.stream().allMatch(LimitsIT::punctual);
-            int most = counted ? PER_MINUTE : pool.ids().size() * PER_MINUTE;
-            int all = seen.stream().mapToInt(List::size).sum();
-            long passed = seen.stream().flatMap(List::stream).filter(LimitsIT::passed).count();
-            System.out.printf(
-                    "%d keys, %d s, 3 coordinators: %d asked, %d passed, at most %d a minute for"
-                            + " each%n",
-                    KEYS, SECONDS, all, passed, most);
-            seen.forEach(of -> holds(of, most));
+    void exactlyTheLimitPassesWhicheverCoordinatorIsAsked() throws Exception {
+        List<String> keys = newKeys(KEYS);
+        int passed = flood(keys, SECONDS);
+        assertThat(passed).isEqualTo(PER_MINUTE * Math.ceilDiv(SECONDS * 1_000L, WINDOW_MILLIS));
+    }
+
+    @Test
+    void exactlyTheLimitPassesAfterAnElection() throws Exception {
+        var cluster = ClusterGrpc.newBlockingStub(pool().channel());
+        String before = cluster.group(GroupRequest.getDefaultInstance()).getLeaderId();
+        String after = cluster.transfer(TransferRequest.getDefaultInstance()).getLeaderId();
+        assertThat(after).isNotEmpty().isNotEqualTo(before);
+        for (Coordinator coordinator : pool().coordinators()) {
+            await("the new leader").until(() -> coordinator.status().getLeaderId().equals(after));
+        }
+
+        assertThat(flood(newKeys(KEYS), 9)).isEqualTo(PER_MINUTE);
+    }
+
+    @Test
+    void aRequestPassesAgainWhenTheWindowEnds() throws Exception {
+        String key = newKeys(1).getFirst();
+        pauseAtTheStartOfASlice();
+        for (int i = 0; i < PER_MINUTE; i++) {
+            assertThat(chat(i, key).statusCode()).isEqualTo(200);
+        }
+        pool().time().advance(Duration.ofMillis(WINDOW_MILLIS - 1));
+        for (int i = 0; i < gateways.size(); i++) {
+            assertRefused(chat(i, key), 1);
+        }
+        pool().time().advance(Duration.ofMillis(1));
+        for (int i = 0; i < gateways.size(); i++) {
+            assertThat(chat(i, key).statusCode()).isEqualTo(200);
         }
     }
 
-    private static long term(ClusterPool pool) {
-        return await("a coordinator that answers")
-                .atMost(TestPool.SOON)
-                .until(
-                        () ->
-                                pool.ids().stream()
-                                        .flatMap(id -> pool.group(id).stream())
-                                        .mapToLong(GroupReply::getTerm)
-                                        .max(),
-                        OptionalLong::isPresent)
-                .orElseThrow();
-    }
-
-    /** Whether the coordinator that counts has certainly been asked for each request. */
-    private static boolean punctual(List<Seen> seen) {
-        return seen.stream().allMatch(one -> one.answered() - one.asked() < PATIENCE_SECONDS);
-    }
-
-    private static void holds(List<Seen> seen, int most) {
-        assertThat(seen).allSatisfy(one -> assertThat(one.status()).isIn(200, 429));
-        Seen first = seen.getFirst();
-        double last = seen.stream().mapToDouble(Seen::answered).max().orElseThrow();
-        // On a busy machine the last are answered in a window that should not have begun.
-        double fewestWindows = Math.ceil(SECONDS / WINDOW_SECONDS);
-        double mostWindows = Math.max(fewestWindows, Math.ceil((last - first.asked()) / 60));
-        assertThat(seen.stream().filter(LimitsIT::passed).count())
-                .isBetween(
-                        Math.round(fewestWindows * PER_MINUTE * 0.98),
-                        Math.round(mostWindows * most * 1.02));
-        assertThat(passed(first)).isTrue();
-        assertThat(seen)
-                .filteredOn(one -> !passed(one) && one.answered() < first.asked() + 60)
-                .allSatisfy(one -> {
-                    // whole seconds, counted from some time between the question and its answer
-                    assertThat(one.answered() + one.retryAfter())
-                            .isGreaterThanOrEqualTo(first.asked() + 60);
-                    assertThat(one.asked() + one.retryAfter())
-                            .isLessThanOrEqualTo(first.answered() + WINDOW_SECONDS + 1);
-                });
-    }
-
-    private static boolean passed(Seen seen) {
-        return seen.status() == 200;
-    }
-
-    /** By key, in the order of asking. */
-    private List<List<Seen>> ask(ClusterPool pool, List<String> keys) {
-        List<List<CompletableFuture<Seen>>> asked = new ArrayList<>();
-        keys.forEach(_ -> asked.add(new ArrayList<>()));
-        List<String> gateways = pool.gateways();
-        int rounds = SECONDS * 1_000 / EVERY_MILLIS;
-        long begun = System.nanoTime();
-        try (ScheduledExecutorService clock = Executors.newScheduledThreadPool(1)) {
-            for (int round = 0; round < rounds; round++) {
-                for (int key = 0; key < KEYS; key++) {
-                    HttpRequest request =
-                            request(
-                                    gateways.get((round + key) % gateways.size()),
-                                    pool.modelId(),
-                                    keys.get(key));
-                    CompletableFuture<Seen> seen = new CompletableFuture<>();
-                    asked.get(key).add(seen);
-                    var _ =
-                            clock.schedule(
-                                    () -> send(request, begun, seen),
-                                    (long) round * EVERY_MILLIS + key,
-                                    TimeUnit.MILLISECONDS);
-                }
+    /**
+     * Sends a request per key and round, and checks each response against a model of the window.
+     *
+     * @return how many requests of each key passed
+     */
+    private int flood(List<String> keys, int seconds) throws Exception {
+        pauseAtTheStartOfASlice();
+        List<Long> expiries = new ArrayList<>();
+        for (int round = 0; round * ROUND_MILLIS < seconds * 1_000L; round++) {
+            long now = round * ROUND_MILLIS;
+            List<Long> inWindow = expiries.stream().filter(expiry -> expiry > now).toList();
+            List<HttpResponse<String>> responses = sendRound(keys, round);
+            if (inWindow.size() < PER_MINUTE) {
+                assertThat(responses)
+                        .as("after %d ms", now)
+                        .allSatisfy(one -> assertThat(one.statusCode()).isEqualTo(200));
+                expiries.add(now - now % SLICE_MILLIS + WINDOW_MILLIS);
+            } else {
+                responses.forEach(one -> assertRefused(one, inWindow.getFirst() - now));
             }
+            pool().time().advance(Duration.ofMillis(ROUND_MILLIS));
         }
-        return asked.stream().map(of -> of.stream().map(CompletableFuture::join).toList()).toList();
+        return expiries.size();
     }
 
-    private void send(HttpRequest request, long begun, CompletableFuture<Seen> seen) {
-        double asked = seconds(begun);
-        var _ =
-                http.sendAsync(request, HttpResponse.BodyHandlers.ofString())
-                        .whenComplete((reply, failure) -> {
-                            if (reply == null) {
-                                seen.completeExceptionally(failure);
-                                return;
-                            }
-                            int retryAfter =
-                                    reply.headers()
-                                            .firstValue("retry-after")
-                                            .map(Integer::parseInt)
-                                            .orElse(0);
-                            seen.complete(
-                                    new Seen(
-                                            reply.statusCode(), asked, seconds(begun), retryAfter));
-                        });
+    private List<HttpResponse<String>> sendRound(List<String> keys, int round) throws Exception {
+        List<Callable<HttpResponse<String>>> requests = new ArrayList<>();
+        for (String key : keys) {
+            int turn = round + requests.size();
+            requests.add(() -> chat(turn, key));
+        }
+        try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            return threads.invokeAll(requests).stream().map(Future::resultNow).toList();
+        }
     }
 
-    private static double seconds(long begun) {
-        return (System.nanoTime() - begun) / 1e9;
+    private static void assertRefused(HttpResponse<String> response, long waitMillis) {
+        assertThat(response.statusCode()).as(response.body()).isEqualTo(429);
+        assertThat(response.headers().firstValueAsLong("retry-after"))
+                .hasValue(Math.ceilDiv(waitMillis, 1_000));
     }
 
-    private static HttpRequest request(String gateway, String model, String key) {
-        String body =
-                "{\"model\":\"%s\",\"max_tokens\":1,\"messages\":[{\"role\":\"user\",\"content\":\"Hi\"}]}"
-                        .formatted(model);
-        return HttpRequest.newBuilder(URI.create("http://" + gateway + "/v1/chat/completions"))
-                .timeout(Duration.ofMinutes(5))
-                .header("content-type", "application/json")
-                .header("authorization", "Bearer " + key)
-                .POST(HttpRequest.BodyPublishers.ofString(body))
-                .build();
+    private HttpResponse<String> chat(int turn, String key) throws Exception {
+        return gateways.get(turn % gateways.size()).chat(pool().model(), key);
     }
 
-    private static List<String> keys(ClusterPool pool) throws IOException {
-        AccountsBlockingStub accounts = pool.accounts("c1");
-        var _ =
-                accounts.setPolicy(
-                        SetPolicyRequest.newBuilder()
-                                .addSettings(setting("anonymous", "off"))
-                                .addSettings(
-                                        setting(
-                                                "tiers.member.requests_per_minute",
-                                                Integer.toString(PER_MINUTE)))
-                                .build());
-        List<String> keys = new ArrayList<>();
-        for (int i = 0; i < KEYS; i++) {
-            CreateKeyRequest one = CreateKeyRequest.newBuilder().setAccount("member-" + i).build();
-            keys.add(accounts.createKey(one).getSecret());
+    private void pauseAtTheStartOfASlice() {
+        pool().time().pause();
+        long slice = Duration.ofMillis(SLICE_MILLIS).toNanos();
+        pool().time().advance(Duration.ofNanos(2 * slice - pool().time().nanoTime() % slice));
+    }
+
+    /** Creates keys of new accounts, and waits until every coordinator has them. */
+    private List<String> newKeys(int count) {
+        List<String> keys =
+                IntStream.range(0, count)
+                        .mapToObj(_ -> pool().createKey("member-" + accounts++))
+                        .toList();
+        var expected = pool().coordinators().getFirst().pool().state().accounts();
+        for (Coordinator coordinator : pool().coordinators()) {
+            await("the keys").until(() -> coordinator.pool().state().accounts().equals(expected));
         }
         return keys;
-    }
-
-    private static PolicySetting setting(String name, String value) {
-        return PolicySetting.newBuilder().setName(name).setValue(value).build();
     }
 }

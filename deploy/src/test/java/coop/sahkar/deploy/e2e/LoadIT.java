@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.GetManifestRequest;
@@ -11,10 +10,10 @@ import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
-import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
@@ -44,10 +43,8 @@ class LoadIT {
     /** What a round may leave behind: a session that is never let go leaves more. */
     private static final long LEFT_BEHIND_BYTES = REQUESTS * (12L << 10);
 
-    /** What a worker may hold beyond weights and KV, and what more for the buffers of each part. */
-    private static final long OVERHEAD_BYTES = 200L << 20;
-
-    private static final long BUFFER_BYTES = 100L << 20;
+    /** What a worker may hold beyond weights and KV. */
+    private static final long OVERHEAD_BYTES = 300L << 20;
 
     @TempDir private static Path scratch = Path.of("");
     private @Nullable TestPool running;
@@ -66,7 +63,7 @@ class LoadIT {
     @Order(1)
     void nothingOfThemIsLeft() throws Exception {
         ask(WARM_REQUESTS);
-        await().atMost(TestPool.SOON).until(() -> pool().idle());
+        await().until(() -> pool().idle());
         assertWithinBounds();
     }
 
@@ -99,7 +96,7 @@ class LoadIT {
         Path model = scratch.resolve("random-160m.gguf");
         RandomModel.preset("160M", TensorType.Q8_0, 1).write(model, Progress.NONE);
         pool().withdraw(pool().model());
-        await().atMost(TestPool.SOON).until(() -> pool().shards().isEmpty());
+        await().until(() -> pool().shards().isEmpty());
         pool().publish(model, 3);
         InferenceRequest request = Questions.continued(pool().model(), 16);
         assertThat(pool().client().complete(request).usage().completionTokens()).isEqualTo(16);
@@ -107,12 +104,8 @@ class LoadIT {
         assertWithinBounds();
     }
 
-    /** What loading has freed goes back to the system every ten seconds: it may be there still. */
-    private void assertWithinBounds() {
-        await().atMost(TestPool.SOON).untilAsserted(this::checkBounds);
-    }
-
-    private void checkBounds() throws IOException {
+    private void assertWithinBounds() throws Exception {
+        pool().awaitSpares();
         Map<String, Long> resident = resident();
         for (WorkerStatus worker : pool().status().getWorkersList()) {
             String id = worker.getHello().getWorkerId();
@@ -123,8 +116,7 @@ class LoadIT {
             System.out.printf(
                     "%s: resident %d MB = weights %d MB + KV %d MB + %d MB%n",
                     id, bytes >> 20, weights >> 20, kv >> 20, (bytes - weights - kv) >> 20);
-            long besides = OVERHEAD_BYTES + worker.getShardsCount() * BUFFER_BYTES;
-            assertThat(bytes).as(id).isLessThanOrEqualTo(weights + kv + besides);
+            assertThat(bytes).as(id).isLessThanOrEqualTo(weights + kv + OVERHEAD_BYTES);
         }
     }
 
@@ -139,7 +131,7 @@ class LoadIT {
         return blocks * shard.getKvCells() * manifest.getKvBytesPerPositionPerBlock();
     }
 
-    private Map<String, Long> resident() throws IOException {
+    private Map<String, Long> resident() throws Exception {
         Map<String, Long> bytes = new TreeMap<>();
         for (int i = 1; i <= 3; i++) {
             bytes.put("worker-" + i, pool().node("worker-" + i).residentBytes());

@@ -2,7 +2,6 @@ package coop.sahkar.deploy.e2e;
 
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
@@ -12,6 +11,7 @@ import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatusRequest;
+import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -32,7 +32,6 @@ import java.util.Random;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
 /**
  * What an operator meets in a year, within an hour: three machines with a real model lose power,
@@ -43,7 +42,6 @@ import org.junit.jupiter.api.parallel.ResourceLock;
  * repeats what was drawn.
  */
 @CampaignOnly
-@ResourceLock(NetworksHere.ADDRESSES)
 class MisfortunesIT {
     private static final int MINUTES = Integer.getInteger("sahkar.misfortunes.minutes", 60);
     private static final long SEED =
@@ -97,7 +95,6 @@ class MisfortunesIT {
             machine.begin(gateways);
             gateways.add(machine.gateway());
             await("three workers and coordinators")
-                    .atMost(TestPool.SOON)
                     .ignoreExceptions()
                     .until(() -> present(machine) == gateways.size());
         }
@@ -235,7 +232,6 @@ class MisfortunesIT {
             throws Exception {
         try (Publication publication = Publisher.publish(model, options(internet), Progress.NONE)) {
             await("a served model")
-                    .atMost(TestPool.SOON)
                     .ignoreExceptions()
                     .until(() -> client.models().stream().anyMatch(ModelInfo::ready));
             return publication.modelId();

@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
@@ -12,6 +11,7 @@ import coop.sahkar.deploy.network.SmallInternet;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
+import coop.sahkar.testing.CampaignOnly;
 import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -24,7 +24,6 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
 /**
  * Workers on machines of their own, whose network fails in the middle of an answer: cables are
@@ -32,7 +31,6 @@ import org.junit.jupiter.api.parallel.ResourceLock;
  * stopped there, too. The reader gets the whole answer, each token once, after a bounded pause.
  */
 @CampaignOnly
-@ResourceLock(NetworksHere.ADDRESSES)
 class NetworkFaultIT {
     /** At whose cables, and on whose way to the next stage, each fault is tried. */
     private static final List<Integer> STAGES = List.of(0, 1, 2);
@@ -89,7 +87,7 @@ class NetworkFaultIT {
     @Test
     void anAnswerOutlivesWhateverTheNetworkDoes() throws Exception {
         try (SmallInternet internet = SmallInternet.create();
-                TestPool pool = TestPool.start(scratch, internet.here())) {
+                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.here())) {
             for (int i = 1; i <= 6; i++) {
                 internet.join("worker-" + i);
                 start(pool, internet, "worker-" + i);
@@ -115,7 +113,7 @@ class NetworkFaultIT {
     void aDelayIsNoFault() throws Exception {
         List<LongWay> ways = new ArrayList<>();
         try (SmallInternet internet = SmallInternet.create();
-                TestPool pool = TestPool.start(scratch, internet.here())) {
+                TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.here())) {
             for (int i = 1; i <= 3; i++) {
                 String id = "worker-" + i;
                 internet.join(id);
@@ -134,7 +132,6 @@ class NetworkFaultIT {
             Answer slow = ask(pool, _ -> {});
             // A busy machine can hold up a worker as long as a lost one is silent.
             await("an answer without a repair")
-                    .atMost(TestPool.SOON)
                     .until(() -> {
                         long before = repairs(pool);
                         assertThat(ask(pool, _ -> {}).text()).isEqualTo(unbroken);
@@ -240,7 +237,7 @@ class NetworkFaultIT {
 
         private void calm() {
             awaitSix(pool);
-            await().atMost(TestPool.SOON).until(pool::idle);
+            await().until(pool::idle);
         }
 
         void gateway() throws Exception {
@@ -319,7 +316,7 @@ class NetworkFaultIT {
     private static void start(
             TestPool pool, SmallInternet internet, String id, int port, String... more)
             throws Exception {
-        List<String> arguments = new ArrayList<>(List.of("--codec", "F32"));
+        List<String> arguments = new ArrayList<>();
         arguments.addAll(List.of("--listen", internet.address(id) + ":" + port));
         arguments.add("--expose-without-encryption");
         arguments.addAll(List.of(more));

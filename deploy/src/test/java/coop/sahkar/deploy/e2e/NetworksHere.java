@@ -7,12 +7,6 @@ import java.util.Optional;
 
 /** For tests that make networks of their own. */
 public final class NetworksHere {
-    /**
-     * The lock of tests that give this machine an address or take one away; those with a browser
-     * read it. Chromium drops every request that is under way then, also to loopback.
-     */
-    public static final String ADDRESSES = "this machine's addresses";
-
     private NetworksHere() {}
 
     /**

@@ -61,7 +61,7 @@ final class Node implements AutoCloseable {
 
     /** Takes the power away: {@code kill -9}. */
     void kill() throws InterruptedException {
-        process.destroyForcibly().waitFor(END_SECONDS, TimeUnit.SECONDS);
+        process.destroyForcibly().waitFor();
     }
 
     /** Sends a signal by its name, such as STOP or CONT. */
@@ -69,8 +69,20 @@ final class Node implements AutoCloseable {
         new ProcessBuilder("kill", "-" + name, Long.toString(pid())).start().waitFor();
     }
 
-    /** Memory it holds now, shared pages of files included. */
-    long residentBytes() throws IOException {
+    /**
+     * Its resident memory, shared pages of files included. The JVM first returns freed native
+     * memory to the system, as a worker's does by itself every ten seconds.
+     */
+    long residentBytes() throws IOException, InterruptedException {
+        String jcmd = Path.of(System.getProperty("java.home"), "bin", "jcmd").toString();
+        Process trim =
+                new ProcessBuilder(jcmd, Long.toString(pid()), "System.trim_native_heap")
+                        .redirectErrorStream(true)
+                        .start();
+        String output = new String(trim.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        if (trim.waitFor() != 0) {
+            throw new IOException("jcmd failed: " + output);
+        }
         return statusKilobytes("VmRSS:") * 1024;
     }
 

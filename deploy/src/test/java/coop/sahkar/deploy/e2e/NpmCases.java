@@ -18,7 +18,7 @@ final class NpmCases {
     private NpmCases() {}
 
     /** What they got done with a pool, as cases that throw for what they did not. */
-    static List<ClientCase> all(TestPool pool) throws Exception {
+    static List<ClientCase> all(Pool pool) throws Exception {
         if (!PLACE.installed(List.of("clients.mjs"), "the clients from npm")) {
             return List.of();
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.e2e;
 
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -16,7 +17,6 @@ import java.util.concurrent.TimeUnit;
  */
 record NpmFolder(String name) {
     private static final int OLDEST_NODE = 20;
-    private static final int MAX_SECONDS = 600;
 
     /** Where they are. */
     Path place() {
@@ -71,7 +71,7 @@ record NpmFolder(String name) {
                         .redirectOutput(printed.toFile())
                         .redirectError(errors.toFile())
                         .start();
-        boolean ended = process.waitFor(MAX_SECONDS, TimeUnit.SECONDS);
+        boolean ended = process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         process.destroyForcibly();
         if (!ended || process.waitFor() != 0) {
             throw new IOException(

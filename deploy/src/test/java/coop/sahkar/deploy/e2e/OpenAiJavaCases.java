@@ -37,7 +37,7 @@ final class OpenAiJavaCases implements AutoCloseable {
     private static final String RESPONSES = "/v1/responses";
     private static final String QUESTION = "What is a worker?";
 
-    private final TestPool pool;
+    private final Pool pool;
     private final String model;
     private final OpenAIClient openAi;
 
@@ -53,7 +53,7 @@ final class OpenAiJavaCases implements AutoCloseable {
         public long second;
     }
 
-    OpenAiJavaCases(TestPool pool) {
+    OpenAiJavaCases(Pool pool) {
         this.pool = pool;
         this.model = pool.model().substring(0, pool.model().indexOf('@'));
         this.openAi =

@@ -3,16 +3,16 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.contentOf;
 
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Whoever keeps checks of such APIs elsewhere can have them run against a pool. */
-@SharedPool.User
-class OutsideChecksIT {
+@SystemStage
+class OutsideChecksIT extends WithPool {
     @Test
-    void aScriptThatAsksWhatClientsAskIsContent(TestPool pool, @TempDir Path scratch)
-            throws Exception {
+    void aScriptThatAsksWhatClientsAskIsContent(@TempDir Path scratch) throws Exception {
         Path script =
                 NamedPath.orSkip(
                         "sahkar.test.checks",
@@ -20,7 +20,7 @@ class OutsideChecksIT {
                         "the API, by checks from elsewhere");
         Path said = scratch.resolve("said");
         Process run =
-                new ProcessBuilder("python3", script.toString(), "http://" + pool.address())
+                new ProcessBuilder("python3", script.toString(), "http://" + pool().address())
                         .redirectErrorStream(true)
                         .redirectOutput(said.toFile())
                         .start();

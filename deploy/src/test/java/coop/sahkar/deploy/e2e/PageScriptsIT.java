@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThatCode;
 
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -10,6 +11,7 @@ import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
 
 /** The scripts of the browser pages are typed, formatted, and free of what a linter finds. */
+@SystemStage
 class PageScriptsIT {
     private static final Path SOURCES =
             Path.of("../coordinator/src/main/resources/coop/sahkar/coordinator/page");

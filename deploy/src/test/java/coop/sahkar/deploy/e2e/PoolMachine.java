@@ -79,7 +79,7 @@ final class PoolMachine implements AutoCloseable {
         this.id = id;
         this.internet = internet;
         this.scratch = scratch;
-        this.sahkar = new Distribution(scratch);
+        this.sahkar = new Distribution(scratch).withDefaultTimeouts();
         internet.join(id);
         this.data = scratch.resolve(id);
         this.disk = SmallDisk.mount(data, diskKilobytes);

@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.e2e;
 
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
@@ -7,7 +8,6 @@ import java.util.concurrent.TimeUnit;
 /** Small libraries in C that make a process see the world as a test wants it (LD_PRELOAD). */
 final class Preload {
     private static final Path SOURCES = Path.of("src/test").toAbsolutePath();
-    private static final int COMPILER_SECONDS = 120;
 
     private Preload() {}
 
@@ -23,7 +23,8 @@ final class Preload {
                 new ProcessBuilder("cc", "-shared", "-fPIC", "-o", library.toString(), from, "-ldl")
                         .inheritIO()
                         .start();
-        if (!compiler.waitFor(COMPILER_SECONDS, TimeUnit.SECONDS) || compiler.exitValue() != 0) {
+        if (!compiler.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
+                || compiler.exitValue() != 0) {
             throw new IOException(from + " does not compile");
         }
         return library;

@@ -7,6 +7,7 @@ import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.accounts.HostKey;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.gguf.TensorType;
@@ -18,11 +19,9 @@ import java.security.MessageDigest;
 import java.util.HexFormat;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.parallel.ResourceAccessMode;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** An operator publishes models with nothing but a browser. */
-@ResourceLock(value = NetworksHere.ADDRESSES, mode = ResourceAccessMode.READ)
+@SystemStage
 class PublishPageIT {
     @TempDir private Path scratch = Path.of("");
 

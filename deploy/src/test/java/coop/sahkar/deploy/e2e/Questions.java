@@ -3,7 +3,7 @@ package coop.sahkar.deploy.e2e;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
-import java.time.Duration;
+import coop.sahkar.testing.TestDefaults;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
@@ -56,7 +56,7 @@ final class Questions {
                                 .temperature(0.9)
                                 .seed(seed)
                                 .maxTokens(SAMPLED_TOKENS)
-                                .timeout(TestPool.SOON)
+                                .timeout(TestDefaults.HANG)
                                 .build());
     }
 
@@ -91,6 +91,6 @@ final class Questions {
     }
 
     private static GenerationOptions.Builder greedy() {
-        return GenerationOptions.builder().temperature(0).timeout(Duration.ofMinutes(5));
+        return GenerationOptions.builder().temperature(0).timeout(TestDefaults.HANG);
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -14,27 +15,23 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.TestFactory;
-import org.junit.jupiter.api.TestInstance;
 
 /**
  * Clients that know nothing of us, unchanged, against a running pool of the bundled model. What
  * they got done stands in the table of {@code docs/clients.md}; {@code
  * -Dsahkar.clients.update=true} writes it anew.
  */
-@SharedPool.User
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
-class RealClientsIT {
+@SystemStage
+class RealClientsIT extends WithPool {
     private static final Path PAGE = Path.of("..", "docs", "clients.md");
 
-    private @Nullable TestPool running;
     private @Nullable OpenAiJavaCases openAi;
     private @Nullable AnthropicJavaCases anthropic;
 
     @BeforeAll
-    void start(TestPool pool) {
-        running = pool;
-        openAi = new OpenAiJavaCases(pool);
-        anthropic = new AnthropicJavaCases(pool);
+    void start() {
+        openAi = new OpenAiJavaCases(pool());
+        anthropic = new AnthropicJavaCases(pool());
     }
 
     @AfterAll
@@ -51,8 +48,8 @@ class RealClientsIT {
     Stream<DynamicTest> clientsGetWhatTheyAskFor() throws Exception {
         List<ClientCase> cases = new ArrayList<>(Objects.requireNonNull(openAi).all());
         cases.addAll(Objects.requireNonNull(anthropic).all());
-        cases.addAll(new LangChainCases(Objects.requireNonNull(running)).all());
-        cases.addAll(NpmCases.all(Objects.requireNonNull(running)));
+        cases.addAll(new LangChainCases(pool()).all());
+        cases.addAll(NpmCases.all(pool()));
         ClientTable table = new ClientTable(PAGE, cases.stream().map(ClientCase::client).toList());
         List<ClientCase> done = new ArrayList<>();
         Stream<DynamicTest> tests =

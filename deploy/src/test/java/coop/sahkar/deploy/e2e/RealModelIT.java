@@ -15,6 +15,7 @@ import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.deploy.judge.Judge;
 import coop.sahkar.deploy.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -25,15 +26,13 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.parallel.ResourceAccessMode;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
 /**
  * Workers serve a model that people use in three parts, each held by two of them, and answer as one
  * process with all of it does; also when a worker is killed in the middle of an answer.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
-@ResourceLock(value = NetworksHere.ADDRESSES, mode = ResourceAccessMode.READ)
+@SystemStage
 class RealModelIT {
     private static final int STAGES = 3;
     private static final int MAX_TOKENS = 32;

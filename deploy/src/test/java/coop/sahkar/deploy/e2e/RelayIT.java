@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
@@ -11,6 +10,8 @@ import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -24,15 +25,13 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.junit.jupiter.api.parallel.ResourceLock;
 
 /** Workers that nobody can dial serve through the coordinator. */
-@ResourceLock(NetworksHere.ADDRESSES)
+@SystemStage
 class RelayIT {
     /** Every address 127.x.y.z is this machine, but the worker listens on 127.0.0.1 only. */
     private static final List<String> UNDIALLABLE = List.of("--advertise", "127.0.0.2");
 
-    private static final List<String> EXACT = List.of("--codec", "F32");
     private static final int PIECES_BEFORE = 10;
     private static final int RELAYED_STAGES = 3;
 
@@ -112,7 +111,9 @@ class RelayIT {
         assumeTrue(
                 PrivateNetwork.possible(), "a private network needs root and iproute2 (ip netns)");
         try (PrivateNetwork network = PrivateNetwork.create()) {
-            running = TestPool.start(scratch, PrivateNetwork.outside()).withTightWorkers();
+            running =
+                    TestPool.withDefaultTimeouts(scratch, PrivateNetwork.outside())
+                            .withTightWorkers();
             List<String> here =
                     List.of(
                             "--listen",
@@ -120,7 +121,7 @@ class RelayIT {
                             "--expose-without-encryption");
             start("worker-1", here);
             start("worker-2", here);
-            pool().startWorkerIn(network::inside, "hidden", EXACT.toArray(String[]::new));
+            pool().startWorkerIn(network::inside, "hidden");
             pool().awaitPresent(3);
             pool().publish(Distribution.bundledModel(), 3);
             assertThat(reach("hidden")).isEqualTo(ReachState.REACH_STATE_RELAYED);
@@ -173,9 +174,7 @@ class RelayIT {
     }
 
     private void start(String id, List<String> more) throws Exception {
-        List<String> arguments = new ArrayList<>(EXACT);
-        arguments.addAll(more);
-        pool().startWorker(id, arguments.toArray(String[]::new));
+        pool().startWorker(id, more.toArray(String[]::new));
     }
 
     private Answer ask(Consumer<TokenStream> midway) {

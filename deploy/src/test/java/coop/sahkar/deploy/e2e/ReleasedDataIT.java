@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
@@ -100,7 +101,7 @@ class ReleasedDataIT {
 
     private static void holdsWhatItHeld(TestPool pool) {
         // Its members had voted; the time to do so has passed since.
-        await().atMost(TestPool.SOON)
+        await().atMost(TestDefaults.HANG)
                 .untilAsserted(() ->
                         assertThat(pool.run("vote").lines().map(ReleasedDataIT::words))
                                 .anyMatch(line ->

@@ -5,9 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.LedgerAccount;
-import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;
-import coop.sahkar.proto.v1.LedgerRequest;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.io.IOException;
@@ -17,7 +15,6 @@ import java.nio.file.attribute.FileTime;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
@@ -78,7 +75,7 @@ class RestartIT {
         for (int i = 1; i <= 3; i++) {
             pool().node("worker-" + i).kill();
         }
-        await().atMost(TestPool.SOON).until(() -> pool().present() == 0);
+        await().until(() -> pool().present() == 0);
         assertThat(pool().fails("doctor")).contains("now   Nobody serves blocks");
         String usual = System.getenv().getOrDefault("SAHKAR_JAVA_OPTS", "");
         pool().withWorkers(
@@ -99,17 +96,17 @@ class RestartIT {
     @Order(3)
     void whatWasPostedOutlivesTheCoordinatorAndGoesOn() throws Exception {
         answer();
-        await().atMost(TestPool.SOON).until(() -> books().getHead().getEarnedMicros() > 0);
-        long before = books().getHead().getEarnedMicros();
+        await().until(() -> pool().ledger().getHead().getEarnedMicros() > 0);
+        long before = pool().ledger().getHead().getEarnedMicros();
 
         pool().coordinator().kill();
         pool().startCoordinator();
         pool().awaitServed();
-        assertThat(books().getHead().getEarnedMicros()).isGreaterThanOrEqualTo(before);
+        assertThat(pool().ledger().getHead().getEarnedMicros()).isGreaterThanOrEqualTo(before);
 
         answer();
-        await().atMost(TestPool.SOON).until(() -> books().getHead().getEarnedMicros() > before);
-        LedgerPart books = books();
+        await().until(() -> pool().ledger().getHead().getEarnedMicros() > before);
+        LedgerPart books = pool().ledger();
         assertThat(books.getHead().getSumMicros()).isZero();
         assertThat(books.getAccountsList())
                 .extracting(LedgerAccount::getName)
@@ -124,13 +121,23 @@ class RestartIT {
         assertThat(books.getPostingsList()).isNotEmpty();
     }
 
-    private LedgerPart books() {
-        LedgerPart.Builder all = LedgerPart.newBuilder();
-        LedgerGrpc.newBlockingStub(pool().channel())
-                .withDeadlineAfter(5, TimeUnit.MINUTES)
-                .read(LedgerRequest.newBuilder().setLatest(true).setPostings(true).build())
-                .forEachRemaining(all::mergeFrom);
-        return all.build();
+    @Test
+    @Order(4)
+    void anAdoptedProposalOutlivesAKilledCoordinator() throws Exception {
+        String change = "ledger.answer_price_micros=5";
+        pool().awaitVotes();
+        List<String> keys = Stream.of("asha", "bela", "chen").map(pool()::createKey).toList();
+        pool().run("policy", "set", "votes.members_decide=on");
+        String id =
+                pool().run("vote", "propose", "--why", "cheaper", "--key", keys.getFirst(), change)
+                        .strip();
+        keys.forEach(key -> pool().run("vote", "yes", id, "--key", key));
+        await("the votes to be counted").until(() -> pool().run("vote").contains("adopted"));
+
+        pool().coordinator().kill();
+        pool().startCoordinator();
+
+        assertThat(pool().run("policy").lines()).contains(change, "votes.members_decide=on");
     }
 
     private String answer() {

@@ -15,6 +15,8 @@ import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -38,8 +40,8 @@ import org.junit.jupiter.api.io.TempDir;
  * Three machines with a released version are upgraded one after the other, while readers ask. It
  * says how they fared.
  */
+@SystemStage
 class RollingUpgradeIT {
-    private static final int CALL_SECONDS = 60;
     private static final int STAGES = 2;
     private static final Pattern KEY = Pattern.compile("sk-sahkar-\\w+");
 
@@ -71,7 +73,6 @@ class RollingUpgradeIT {
             arguments.addAll(List.of("--id", id, "--listen", gateway, "--raft-listen", log));
             coordinator = start("coordinator", arguments);
             await(id + " knows a leader")
-                    .atMost(TestPool.SOON)
                     .ignoreExceptions()
                     .until(() -> !group().getLeaderId().isEmpty());
         }
@@ -92,13 +93,13 @@ class RollingUpgradeIT {
 
         GroupReply group() {
             return ClusterGrpc.newBlockingStub(channel)
-                    .withDeadlineAfter(CALL_SECONDS, TimeUnit.SECONDS)
+                    .withDeadlineAfter(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
                     .group(GroupRequest.getDefaultInstance());
         }
 
         long workers() {
             return PoolGrpc.newBlockingStub(channel)
-                    .withDeadlineAfter(CALL_SECONDS, TimeUnit.SECONDS)
+                    .withDeadlineAfter(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
                     .status(PoolStatusRequest.getDefaultInstance())
                     .getWorkersList()
                     .stream()
@@ -118,7 +119,7 @@ class RollingUpgradeIT {
         private static void end(@Nullable Node node) throws Exception {
             if (node != null) {
                 node.signal("TERM");
-                await(node.id() + " to end").atMost(TestPool.SOON).until(() -> !node.alive());
+                await(node.id() + " to end").until(() -> !node.alive());
             }
         }
 
@@ -139,7 +140,7 @@ class RollingUpgradeIT {
 
     @Test
     void aPoolIsUpgradedMachineByMachineWhileItAnswers() throws Exception {
-        Distribution now = new Distribution(scratch);
+        Distribution now = new Distribution(scratch).withDefaultTimeouts();
         Distribution released =
                 now.of(
                         NamedPath.orSkip(
@@ -172,7 +173,6 @@ class RollingUpgradeIT {
             opens(key, model);
         }
         await("what all know now")
-                .atMost(TestPool.SOON)
                 .until(() -> machines.getFirst().group().getLevel() == FeatureLevel.KNOWN);
     }
 
@@ -198,7 +198,6 @@ class RollingUpgradeIT {
 
     private void awaitWorkers() {
         await("the workers")
-                .atMost(TestPool.SOON)
                 .ignoreExceptions()
                 .until(() ->
                         machines.stream()
@@ -208,7 +207,6 @@ class RollingUpgradeIT {
     private void awaitWhole(InferenceClient client) {
         awaitWorkers();
         await("a served model")
-                .atMost(TestPool.SOON)
                 .ignoreExceptions()
                 .until(() -> client.models().stream().anyMatch(ModelInfo::ready));
     }

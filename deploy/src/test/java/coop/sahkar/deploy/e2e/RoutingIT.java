@@ -4,9 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceException;
+import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.PeerLatency;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -19,40 +23,46 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
+import org.junit.jupiter.api.io.TempDir;
 
 /** Ways between real workers, and more requests than they have room for. */
-@SharedPool.User
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SystemStage
 class RoutingIT {
     /** More than the chain has room for and the queue takes of one caller. */
     private static final int REQUESTS = 160;
 
-    private static final int LIMIT_SECONDS = 600;
+    private static final int WORKERS = 3;
 
     private @Nullable TestPool running;
 
     @BeforeAll
-    void start(TestPool pool) {
-        running = pool;
+    void start(@TempDir Path scratch) throws Exception {
+        running = TestPool.serving(scratch, Distribution.bundledModel(), WORKERS, WORKERS);
+        pool().awaitTwoHolders(WORKERS);
+    }
+
+    @AfterAll
+    void end() {
+        pool().close();
     }
 
     @Test
     void workersMeasureTheWaysToTheNextStagesAndTheStatusShowsThem() {
-        await().atMost(TestPool.SOON)
-                .untilAsserted(() -> {
-                    PoolStatus status = pool().status();
-                    for (WorkerStatus worker : status.getWorkersList()) {
-                        assertThat(worker.getLatenciesList())
-                                .extracting(PeerLatency::getWorkerId)
-                                .containsExactlyElementsOf(next(status, worker));
-                        assertThat(worker.getLatenciesList())
-                                .allSatisfy(
-                                        way -> assertThat(way.getMicros()).isBetween(1, 1_000_000));
-                    }
-                });
+        await().untilAsserted(() -> {
+            PoolStatus status = pool().status();
+            for (WorkerStatus worker : status.getWorkersList()) {
+                assertThat(worker.getLatenciesList())
+                        .extracting(PeerLatency::getWorkerId)
+                        .containsExactlyElementsOf(next(status, worker));
+                assertThat(worker.getLatenciesList())
+                        .allSatisfy(way -> assertThat(way.getMicros()).isBetween(1, 1_000_000));
+            }
+        });
         for (WorkerStatus worker : pool().status().getWorkersList()) {
             String from = worker.getHello().getWorkerId();
             worker.getLatenciesList()
@@ -98,23 +108,34 @@ class RoutingIT {
         assertThat(refusals)
                 .isNotEmpty()
                 .allSatisfy(refused -> assertThat(refused.retryAfter()).isPresent());
-        await().atMost(TestPool.SOON).until(() -> pool().idle());
+        await().until(() -> pool().idle());
         assertThat(pool().status().getWaiting()).isZero();
     }
 
+    private void signalWorkers(String signal) throws Exception {
+        for (int i = 1; i <= WORKERS; i++) {
+            pool().node("worker-" + i).signal(signal);
+        }
+    }
+
+    /** The workers are stopped until the queue has overflowed: no request can end before that. */
     private List<Object> ask() throws Exception {
+        signalWorkers("STOP");
         try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
             List<Future<Object>> asked = new ArrayList<>();
             for (int i = 0; i < REQUESTS; i++) {
                 int number = i;
                 asked.add(threads.submit(() -> answer(number)));
             }
-            await("somebody waits")
-                    .atMost(TestPool.SOON)
-                    .until(() -> pool().status().getWaiting() > 0);
+            try {
+                await("a waiting request").until(() -> pool().status().getWaiting() > 0);
+                await("a refused request").until(() -> asked.stream().anyMatch(Future::isDone));
+            } finally {
+                signalWorkers("CONT");
+            }
             List<Object> outcomes = new ArrayList<>();
             for (Future<Object> one : asked) {
-                outcomes.add(one.get(LIMIT_SECONDS, TimeUnit.SECONDS));
+                outcomes.add(one.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS));
             }
             return outcomes;
         }

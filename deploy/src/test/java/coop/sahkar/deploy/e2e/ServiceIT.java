@@ -5,11 +5,12 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -23,12 +24,9 @@ import org.junit.jupiter.api.io.TempDir;
  * real one of its own, that of a user, in a mount namespace where /run looks as if it had started
  * the machine.
  */
+@SystemStage
 class ServiceIT {
     private static final Path SYSTEMD = Path.of("/usr/lib/systemd/systemd");
-    private static final int CALL_SECONDS = 600;
-
-    /** A killed service starts again after ten seconds. */
-    private static final Duration BACK = Duration.ofMinutes(2);
 
     @TempDir private static Path scratch = Path.of("");
 
@@ -60,9 +58,8 @@ class ServiceIT {
             long first = machine.mainPid();
             ProcessHandle.of(first).orElseThrow().destroyForcibly();
             await("the worker to start again")
-                    .atMost(BACK)
                     .until(() -> machine.mainPid() > 0 && machine.mainPid() != first);
-            await("it to be back").atMost(BACK).until(() -> pool.present() == 1);
+            await("it to be back").until(() -> pool.present() == 1);
             assertThat(machine.sahkar(0, "service", "--user", "show", "worker"))
                     .contains("active (running)");
 
@@ -91,7 +88,6 @@ class ServiceIT {
                             .start();
             Booted machine = new Booted(holder, home);
             await("systemd")
-                    .atMost(TestPool.SOON)
                     .until(() ->
                             machine.inside("systemctl", "--user", "is-system-running").exitCode()
                                     == 0);
@@ -140,7 +136,9 @@ class ServiceIT {
             process.getOutputStream().close();
             String said =
                     new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-            assertThat(process.waitFor(CALL_SECONDS, TimeUnit.SECONDS)).as(said).isTrue();
+            assertThat(process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                    .as(said)
+                    .isTrue();
             return new Distribution.Run(process.exitValue(), said, "");
         }
 
@@ -148,7 +146,7 @@ class ServiceIT {
         public void close() {
             holder.destroy(); // ends its services, too
             try {
-                if (!holder.waitFor(CALL_SECONDS, TimeUnit.SECONDS)) {
+                if (!holder.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)) {
                     holder.destroyForcibly();
                 }
             } catch (InterruptedException _) {

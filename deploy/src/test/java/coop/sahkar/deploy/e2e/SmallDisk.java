@@ -4,6 +4,7 @@ import static java.nio.file.StandardOpenOption.APPEND;
 import static java.nio.file.StandardOpenOption.CREATE;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.file.FileSystemException;
@@ -14,7 +15,6 @@ import java.util.concurrent.TimeUnit;
 
 /** A file system in memory that is soon full. Only root may mount one; tests skip otherwise. */
 final class SmallDisk implements AutoCloseable {
-    private static final int COMMAND_SECONDS = 120;
     private static final int PAGE_BYTES = 4096;
     private static final int MOST_PAGES = 1 << 20;
 
@@ -86,6 +86,7 @@ final class SmallDisk implements AutoCloseable {
                         .redirectErrorStream(true)
                         .redirectOutput(ProcessBuilder.Redirect.DISCARD)
                         .start();
-        return process.waitFor(COMMAND_SECONDS, TimeUnit.SECONDS) && process.exitValue() == 0;
+        return process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
+                && process.exitValue() == 0;
     }
 }

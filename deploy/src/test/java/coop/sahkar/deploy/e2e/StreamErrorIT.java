@@ -2,19 +2,20 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestInstance;
-import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.json.JsonMapper;
 
@@ -22,8 +23,7 @@ import tools.jackson.databind.json.JsonMapper;
  * What an HTTP reader sees, byte for byte, when a worker of the route is lost in the middle of the
  * answer and nobody else holds its blocks: an error in the stream's own shape, then its end.
  */
-@SharedPool.Abuser
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@SystemStage
 class StreamErrorIT {
     private static final String CHAT = "/v1/chat/completions";
     private static final String DATA = "data: ";
@@ -37,8 +37,7 @@ class StreamErrorIT {
      */
     private static final Duration SILENCE_BOUND = Duration.ofSeconds(30);
 
-    private static final int HANG_SECONDS = 600;
-
+    @TempDir private Path scratch = Path.of("");
     private @Nullable TestPool running;
 
     private interface Blow {
@@ -48,15 +47,22 @@ class StreamErrorIT {
     /** Events of a stream that something happened to, and how long it went on after that. */
     private record Seen(List<String> events, Duration took) {}
 
-    @BeforeAll
-    void start(TestPool pool) throws Exception {
-        running = pool;
-        pool.crew(3);
+    @AfterEach
+    void end() {
+        if (running != null) {
+            running.close();
+        }
+    }
+
+    /** Serves the model on three workers that have room for one part each. */
+    private void serve(TestPool pool) throws Exception {
+        running = TestPool.serving(pool.withTightWorkers(), Distribution.bundledModel(), 3, 3);
+        pool.awaitOnePartEach(3);
     }
 
     @Test
-    @Timeout(value = HANG_SECONDS, unit = TimeUnit.SECONDS)
     void aMiddleThatStaysDeadIsAnError() throws Exception {
+        serve(TestPool.start(scratch));
         Seen seen = strike(1, Node::kill);
         assertError(seen.events());
         TimeLimit.check("to the error", seen.took(), ERROR_BOUND);
@@ -64,9 +70,9 @@ class StreamErrorIT {
     }
 
     @Test
-    @Timeout(value = HANG_SECONDS, unit = TimeUnit.SECONDS)
     @CampaignOnly
     void aTailThatStaysDeadIsAnError() throws Exception {
+        serve(TestPool.start(scratch));
         Seen seen = strike(2, Node::kill);
         assertError(seen.events());
         TimeLimit.check("to the error", seen.took(), ERROR_BOUND);
@@ -74,9 +80,9 @@ class StreamErrorIT {
     }
 
     @Test
-    @Timeout(value = HANG_SECONDS, unit = TimeUnit.SECONDS)
     @CampaignOnly
     void aTailThatIsStoppedIsAnError() throws Exception {
+        serve(TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK));
         String tail = pool().chain().get(2);
         try {
             Seen seen = strike(2, worker -> worker.signal("STOP"));

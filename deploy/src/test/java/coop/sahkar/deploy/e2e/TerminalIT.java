@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assumptions.assumeThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
@@ -16,9 +18,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The demo as a person at a terminal meets it: {@code script} gives it a terminal of its own. */
+@SystemStage
 class TerminalIT {
     private static final Path SCRIPT = Path.of("/usr/bin/script");
-    private static final int END_SECONDS = 300;
     private static final int CTRL_C = 3;
 
     private static final String PROMPT = "\\[\\?2004h";
@@ -114,14 +116,12 @@ class TerminalIT {
         }
 
         void awaitText(String text) {
-            await(text).atMost(TestPool.SOON).until(() -> shown().contains(text));
+            await(text).until(() -> shown().contains(text));
         }
 
         /** What is typed before a line is read may be lost; each prompt begins with a code. */
         void awaitPrompt(int which) {
-            await("prompt " + which)
-                    .atMost(TestPool.SOON)
-                    .until(() -> shown().split(PROMPT, -1).length > which);
+            await("prompt " + which).until(() -> shown().split(PROMPT, -1).length > which);
         }
 
         private String shown() throws IOException {
@@ -129,12 +129,14 @@ class TerminalIT {
         }
 
         int exitCode() throws Exception {
-            assertThat(process.waitFor(END_SECONDS, TimeUnit.SECONDS)).as(shown()).isTrue();
+            assertThat(process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                    .as(shown())
+                    .isTrue();
             return process.exitValue();
         }
 
         void assertNothingLeft() {
-            await().atMost(TestPool.SOON).until(() -> sahkar.workers().isEmpty());
+            await().until(() -> sahkar.workers().isEmpty());
         }
 
         @Override

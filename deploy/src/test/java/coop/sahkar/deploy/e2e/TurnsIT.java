@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.ChatMessage;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
@@ -13,6 +12,8 @@ import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -34,6 +35,7 @@ import org.junit.jupiter.api.io.TempDir;
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@SystemStage
 class TurnsIT {
     private static final int HISTORY_TOKENS = 350;
     private static final int CHATS = 4;
@@ -47,7 +49,7 @@ class TurnsIT {
     @BeforeAll
     void start() throws Exception {
         running = TestPool.serving(scratch, Distribution.bundledModel(), 6, 3);
-        await().atMost(TestPool.SOON).until(() -> pool().chain().size() == 6);
+        await().until(() -> pool().chain().size() == 6);
     }
 
     @AfterAll
@@ -85,7 +87,6 @@ class TurnsIT {
         }
         long atTheHeads = turns.stream().mapToLong(TurnsBench.Turn::cachedTokens).sum();
         await("what the stages report")
-                .atMost(TestPool.SOON)
                 .untilAsserted(() -> assertThat(reused()).isEqualTo(3 * atTheHeads));
         turns.forEach(turn -> assertSameAnew(bench, turn));
     }

@@ -7,6 +7,7 @@ import com.microsoft.playwright.BrowserContext;
 import com.microsoft.playwright.Locator;
 import com.microsoft.playwright.Page;
 import com.microsoft.playwright.options.ColorScheme;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -20,9 +21,6 @@ import java.util.concurrent.CopyOnWriteArrayList;
  * notices whatever a page should not do.
  */
 final class Visitor implements AutoCloseable {
-    /** In which a busy machine shows what it should. */
-    private static final int PATIENCE_MILLIS = 300_000;
-
     /** What a browser lacks on a page that came unencrypted from another machine. */
     private static final String INSECURE =
             """
@@ -49,7 +47,7 @@ final class Visitor implements AutoCloseable {
                         new Browser.NewContextOptions()
                                 .setViewportSize(width, height)
                                 .setColorScheme(colours));
-        context.setDefaultTimeout(PATIENCE_MILLIS);
+        context.setDefaultTimeout((double) TestDefaults.HANG.toMillis());
         context.addInitScript(INSECURE);
         this.page = context.newPage();
         page.onConsoleMessage(message -> {

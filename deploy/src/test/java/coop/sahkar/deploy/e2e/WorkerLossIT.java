@@ -3,30 +3,28 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.SystemStage;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.MethodOrderer;
-import org.junit.jupiter.api.Order;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestInstance;
-import org.junit.jupiter.api.TestMethodOrder;
+import org.junit.jupiter.api.io.TempDir;
 
 /**
  * Workers that are killed or stopped in the middle of an answer. First without spares: the reader
  * gets a clear error in bounded time, and the pool heals when the worker returns. Then with a spare
  * for every span: the reader gets the whole answer, each token once.
  */
-@SharedPool.Abuser
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
-@TestMethodOrder(MethodOrderer.OrderAnnotation.class)
+@SystemStage
 class WorkerLossIT {
     private static final int PIECES_BEFORE = 10;
 
@@ -40,6 +38,7 @@ class WorkerLossIT {
      */
     private static final Duration STOPPED_PAUSE_BOUND = Duration.ofSeconds(6);
 
+    @TempDir private Path scratch = Path.of("");
     private @Nullable TestPool running;
     private String unbroken = "";
 
@@ -55,16 +54,23 @@ class WorkerLossIT {
         void fall(String worker) throws Exception;
     }
 
-    @BeforeAll
-    void start(TestPool pool) throws Exception {
-        running = pool;
-        pool.crew(3);
+    @AfterEach
+    void end() {
+        if (running != null) {
+            running.close();
+        }
+    }
+
+    /** Serves the model on three workers that have room for one part each. */
+    private void serve(TestPool pool) throws Exception {
+        running = TestPool.serving(pool.withTightWorkers(), Distribution.bundledModel(), 3, 3);
+        pool.awaitOnePartEach(3);
         unbroken = pool().client().complete(Questions.steady(pool().model())).text();
     }
 
     @Test
-    @Order(1)
     void withoutASpareTheReaderHearsAndThePoolHeals() throws Exception {
+        serve(TestPool.start(scratch));
         String victim = pool().chain().getFirst();
 
         Outcome outcome = generate(_ -> victim, worker -> pool().node(worker).kill());
@@ -82,9 +88,9 @@ class WorkerLossIT {
     }
 
     @Test
-    @Order(2)
     @CampaignOnly
     void aWorkerThatReturnsInTimeFinishesTheAnswer() throws Exception {
+        serve(TestPool.start(scratch));
         for (int stage = 1; stage < 3; stage++) {
             Outcome outcome = generateAndStrike(stage, this::restart);
             report("killed stage " + stage + " and started it again", outcome);
@@ -100,12 +106,9 @@ class WorkerLossIT {
     }
 
     @Test
-    @Order(3)
     void withSparesTheAnswerGoesOn() throws Exception {
-        for (int i = 4; i <= 6; i++) {
-            pool().startWorker("worker-" + i);
-        }
-        pool().awaitOnePartEach(6);
+        serve(TestPool.start(scratch));
+        addSpares();
 
         for (int stage = 0; stage < 3; stage++) {
             Outcome outcome = generateAndStrike(stage, worker -> pool().node(worker).kill());
@@ -115,10 +118,10 @@ class WorkerLossIT {
     }
 
     @Test
-    @Order(4)
     @CampaignOnly
     void aStoppedWorkerIsNoticed() throws Exception {
-        restoreSix();
+        serve(TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK));
+        addSpares();
         for (int stage = 2; stage >= 0; stage--) {
             List<String> stopped = new ArrayList<>();
             Outcome outcome =
@@ -133,7 +136,7 @@ class WorkerLossIT {
             assertWhole(outcome);
             TimeLimit.check("longest pause", outcome.pause(), STOPPED_PAUSE_BOUND);
             pool().awaitOnePartEach(6);
-            await().atMost(TestPool.SOON).until(() -> pool().idle());
+            await().until(() -> pool().idle());
         }
         assertWhole(generate(_ -> "", _ -> {}));
     }
@@ -143,11 +146,9 @@ class WorkerLossIT {
         pool().startWorker(worker);
     }
 
-    private void restoreSix() throws Exception {
-        for (int i = 1; i <= 6; i++) {
-            if (!pool().node("worker-" + i).alive()) {
-                pool().startWorker("worker-" + i);
-            }
+    private void addSpares() throws Exception {
+        for (int i = 4; i <= 6; i++) {
+            pool().startWorker("worker-" + i);
         }
         pool().awaitOnePartEach(6);
     }

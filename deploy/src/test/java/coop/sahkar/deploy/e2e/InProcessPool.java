@@ -1,0 +1,159 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.gateway.Gateway;
+import coop.sahkar.coordinator.gateway.GatewayOptions;
+import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.agent.Machine;
+import coop.sahkar.worker.agent.WorkerException;
+import coop.sahkar.worker.agent.WorkerListener;
+import coop.sahkar.worker.agent.WorkerNode;
+import coop.sahkar.worker.agent.WorkerOptions;
+import coop.sahkar.worker.ring.RingOptions;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Coordinators, gateways and workers in the test's JVM, with real sockets and real llama.cpp. All
+ * nodes listen on port 0 and share one {@link ManualTime} with stretched failure detectors. The
+ * clock follows real time until a test pauses it.
+ */
+final class InProcessPool extends Pool {
+    private static final long WORKER_MEMORY_BYTES = 2L << 30;
+
+    private final ManualTime time;
+    private final List<Member> members = new ArrayList<>();
+    private final List<WorkerNode> workers = new ArrayList<>();
+
+    private record Member(Coordinator coordinator, Gateway gateway) {
+        static Member start(CoordinatorOptions options, ManualTime time) {
+            Coordinator coordinator = Coordinator.start(options, time);
+            Member member =
+                    new Member(
+                            coordinator,
+                            Gateway.start(coordinator, GatewayOptions.defaults().at(LOOPBACK, 0)));
+            coordinator.announce(member.address());
+            return member;
+        }
+
+        String address() {
+            return LOOPBACK + ":" + gateway.port();
+        }
+    }
+
+    private InProcessPool(Path scratch, Member first, ManualTime time) {
+        super(scratch, LOOPBACK, first.gateway().port());
+        this.time = time;
+        members.add(first);
+    }
+
+    /** Starts a pool with one coordinator and no workers. */
+    static InProcessPool start(Path scratch) {
+        ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR).resume();
+        return new InProcessPool(scratch, Member.start(options(scratch, COORDINATOR), time), time);
+    }
+
+    /** The data folder is where {@code sahkar coordinator --data scratch/id} would put it. */
+    private static CoordinatorOptions options(Path scratch, String id) {
+        return CoordinatorOptions.single(id, scratch.resolve(id).resolve("coordinator"))
+                .withStartTimeout((int) TestDefaults.HANG.toMillis());
+    }
+
+    /** Adds a coordinator, and waits until all coordinators know each other's gateways. */
+    void addCoordinator(String id) {
+        members.add(Member.start(options(scratch(), id).joining(address()), time));
+        for (Member member : members) {
+            await("all gateways to be known")
+                    .until(() -> member.coordinator().gateways().containsAll(gateways()));
+        }
+    }
+
+    /** Serves the bundled model on so many workers, in as many stages, with remote links. */
+    void serve(int stages) throws Exception {
+        serve(stages, RingOptions.REMOTE_CODECS);
+    }
+
+    /** Like {@link #serve(int)}, with the given codecs for hidden states. */
+    void serve(int stages, List<HiddenCodec> codecs) throws Exception {
+        for (int i = 1; i <= stages; i++) {
+            workers.add(startWorker("worker-" + i, codecs));
+        }
+        awaitPresent(stages);
+        publish(Distribution.bundledModel(), stages);
+        for (Member member : members) {
+            await("the model to be ready at " + member.coordinator().id())
+                    .until(() ->
+                            member.coordinator().models().stream()
+                                    .anyMatch(model -> model.getReady()));
+        }
+        if (stages > 1) {
+            awaitSpares(); // so that no test runs while the placement still changes
+        }
+    }
+
+    private WorkerNode startWorker(String id, List<HiddenCodec> codecs) throws WorkerException {
+        Path data = scratch().resolve(id).resolve("worker");
+        WorkerOptions options =
+                WorkerOptions.builder(data, gateways(), Machine.read())
+                        .name(id)
+                        .address(LOOPBACK, 0, LOOPBACK)
+                        .home(Distribution.folder())
+                        .codecs(codecs)
+                        .threads(1)
+                        .memoryBytes(WORKER_MEMORY_BYTES)
+                        .decodeBytesPerSecond(WORKER_SPEED)
+                        .build();
+        return WorkerNode.start(options, WorkerListener.SILENT, time);
+    }
+
+    /** The clock of all nodes. */
+    ManualTime time() {
+        return time;
+    }
+
+    /**
+     * Moves a paused clock a long way, in jumps that are shorter than a lease. Between them the
+     * workers report, so that none counts as lost.
+     */
+    void skip(Duration duration) {
+        Coordinator first = members.getFirst().coordinator();
+        long stepMillis = time.stretch(first.pool().state().policy().leaseMillis()) / 2;
+        for (long left = duration.toMillis(); left > 0; left -= stepMillis) {
+            time.jump(Duration.ofMillis(Math.min(left, stepMillis)));
+            await("the workers to report")
+                    .pollInterval(Duration.ofMillis(2))
+                    .until(() ->
+                            first.status().getWorkersList().stream()
+                                    .allMatch(worker -> worker.getSilentMillis() < stepMillis));
+        }
+    }
+
+    /** The gateways as {@code host:port}, in the order in which their coordinators started. */
+    List<String> gateways() {
+        return members.stream().map(Member::address).toList();
+    }
+
+    /** The coordinators, in the order in which they started. */
+    List<Coordinator> coordinators() {
+        return members.stream().map(Member::coordinator).toList();
+    }
+
+    @Override
+    public void close() {
+        time.resume();
+        super.close();
+        workers.forEach(WorkerNode::hurry);
+        workers.forEach(WorkerNode::close);
+        members.forEach(member -> member.gateway().close());
+        members.reversed().forEach(member -> member.coordinator().close());
+        time.close();
+    }
+}

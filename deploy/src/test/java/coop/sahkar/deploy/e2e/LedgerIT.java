@@ -1,0 +1,67 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.client.Completion;
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.proto.v1.LedgerAccount;
+import coop.sahkar.proto.v1.LedgerPart;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** The tokens of a real completion, from the gateway's meter to the ledger. */
+class LedgerIT extends WithPool {
+    private static final long PROMPT_PRICE = 30;
+    private static final long COMPLETION_PRICE = 300;
+
+    /** Audits are paid for too, and come at random times. */
+    @Override
+    void populate(InProcessPool empty) throws Exception {
+        empty.run("policy", "set", "pool.audit_interval_millis=0");
+        empty.serve(STAGES);
+    }
+
+    @Test
+    void theCallerPaysForItsTokensAndTheWorkersOfItsRouteEarnThem() {
+        pool().run(
+                        "policy",
+                        "set",
+                        "ledger.prompt_price_micros=" + PROMPT_PRICE,
+                        "ledger.answer_price_micros=" + COMPLETION_PRICE);
+        String key = pool().createKey("asha");
+        Completion completion;
+        try (InferenceClient asha =
+                InferenceClient.builder().addresses(List.of(pool().address())).key(key).build()) {
+            completion = asha.complete(Questions.brief(pool().model(), "What is a worker?"));
+        }
+        long perLayer =
+                completion.usage().promptTokens() * PROMPT_PRICE
+                        + completion.usage().completionTokens() * COMPLETION_PRICE;
+        long cost = perLayer * pool().status().getModels(0).getBlockCount();
+
+        pool().time().advance(Duration.ofSeconds(10));
+        await("the usage to be posted")
+                .untilAsserted(() ->
+                        assertThat(pool().ledger().getHead().getEarnedMicros()).isEqualTo(cost));
+
+        LedgerPart ledger = pool().ledger();
+        assertThat(ledger.getHead().getSumMicros()).isZero();
+        assertThat(ledger.getAccountsList())
+                .filteredOn(account -> account.getBalanceMicros() < 0)
+                .singleElement()
+                .satisfies(payer -> {
+                    assertThat(payer.getName()).endsWith("asha");
+                    assertThat(payer.getBalanceMicros()).isEqualTo(-cost);
+                });
+        assertThat(ledger.getAccountsList())
+                .filteredOn(account -> account.getBalanceMicros() > 0)
+                .extracting(LedgerAccount::getName)
+                .hasSameElementsAs(
+                        completion.answering().route().stream()
+                                .map(stage -> "worker/" + stage.workerId())
+                                .toList());
+        assertThat(pool().run("ledger")).contains("asha");
+    }
+}

@@ -1,0 +1,263 @@
+package coop.sahkar.deploy.e2e;
+
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.ModelInfo;
+import coop.sahkar.deploy.cli.ExitCode;
+import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.proto.v1.LedgerGrpc;
+import coop.sahkar.proto.v1.LedgerPart;
+import coop.sahkar.proto.v1.LedgerRequest;
+import coop.sahkar.proto.v1.PoolGrpc;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.PoolStatusRequest;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.WorkerStatus;
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.store.Publication;
+import coop.sahkar.worker.store.PublishOptions;
+import coop.sahkar.worker.store.Publisher;
+import io.grpc.ManagedChannel;
+import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import java.net.InetSocketAddress;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.awaitility.core.ConditionTimeoutException;
+import org.junit.jupiter.api.Assertions;
+
+/**
+ * A running pool as its clients and its operator see it. {@link InProcessPool} runs the nodes in
+ * this JVM, and {@link TestPool} as processes.
+ */
+abstract class Pool implements AutoCloseable {
+    static final String LOOPBACK = "127.0.0.1";
+
+    /** The id of the first coordinator, and the name of its folder. */
+    static final String COORDINATOR = "coordinator";
+
+    /** The bytes per second that workers claim. Measured speeds would change the placement. */
+    static final long WORKER_SPEED = 1_000_000_000;
+
+    private final Path scratch;
+    private final String host;
+    private final int port;
+    private final ManagedChannel channel;
+    private final InferenceClient client;
+    private String model = "";
+    private int parts;
+
+    Pool(Path scratch, String host, int port) {
+        this.scratch = scratch;
+        this.host = host;
+        this.port = port;
+        this.channel = open(host + ":" + port);
+        this.client = InferenceClient.connect(host + ":" + port);
+    }
+
+    /** Publishes a model and waits until it is served. */
+    void publish(Path published, int stages) throws Exception {
+        publish(published, stages, "");
+    }
+
+    /** The same with another chat template than its own. */
+    void publish(Path published, int stages, String template) throws Exception {
+        parts = stages;
+        PublishOptions options =
+                PublishOptions.local(List.of(address()))
+                        .withMinStages(stages)
+                        .withChatTemplate(template)
+                        .withBind(new InetSocketAddress(host, 0), host);
+        try (Publication publication = Publisher.publish(published, options, Progress.NONE)) {
+            model = publication.modelId();
+            awaitServed();
+        }
+    }
+
+    /** Takes a model out of the pool, as its operator would in a pool that promises no notice. */
+    void withdraw(String name) throws Exception {
+        run("policy", "set", "pool.withdrawal_notice_seconds=0");
+        run("models", "withdraw", name);
+        await(name + " to go")
+                .until(() -> client.models().stream().noneMatch(known -> known.id().equals(name)));
+    }
+
+    /** Creates an API key, and its account if that is new. */
+    String createKey(String account, String... options) {
+        List<String> command = new ArrayList<>(List.of("keys", "create", "--account", account));
+        command.addAll(List.of(options));
+        return run(command.toArray(String[]::new)).strip();
+    }
+
+    /** Changes a voting rule, which is refused until the coordinators have enabled votes. */
+    void awaitVotes() {
+        await("votes to be enabled")
+                .until(() ->
+                        asOperator("policy", "set", "votes.approval_percent=50").exitCode() == 0);
+    }
+
+    /** The current ledger, with its postings. */
+    LedgerPart ledger() {
+        LedgerPart.Builder all = LedgerPart.newBuilder();
+        LedgerGrpc.newBlockingStub(channel)
+                .withDeadlineAfter(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
+                .read(LedgerRequest.newBuilder().setLatest(true).setPostings(true).build())
+                .forEachRemaining(all::mergeFrom);
+        return all.build();
+    }
+
+    /** Runs a command as the coordinator's operator; what it prints. */
+    String run(String... command) {
+        return answered(() -> asOperator(command));
+    }
+
+    /**
+     * What a command says once a coordinator can answer: on a busy machine one may not, at first.
+     */
+    static String answered(Supplier<Inside.Run> command) {
+        Inside.Run run = await().until(command::get, one -> one.exitCode() != ExitCode.UNREACHABLE);
+        Assertions.assertEquals(0, run.exitCode(), run.err());
+        return run.out();
+    }
+
+    /** The same with one that is refused; what it says. */
+    String fails(String... command) {
+        Inside.Run run = asOperator(command);
+        Assertions.assertNotEquals(0, run.exitCode(), run.out());
+        return run.out() + run.err();
+    }
+
+    private Inside.Run asOperator(String... command) {
+        List<String> arguments = new ArrayList<>(List.of(command));
+        arguments.addAll(List.of("--coordinator", address()));
+        arguments.addAll(List.of("--data", scratch.resolve(COORDINATOR).toString()));
+        return Inside.run(Map.of("HOME", scratch.toString()), arguments.toArray(String[]::new));
+    }
+
+    /** Waits until a model is served that others have published. */
+    void awaitServed(String published) {
+        model = published;
+        awaitServed();
+    }
+
+    void awaitServed() {
+        try {
+            await("a served model")
+                    .ignoreExceptionsMatching(e -> !(e instanceof AssertionError))
+                    .until(this::served);
+        } catch (ConditionTimeoutException e) {
+            throw new AssertionError("not served: " + status().getModelsList() + logs(), e);
+        }
+    }
+
+    private boolean served() {
+        checkNodes();
+        return ready();
+    }
+
+    /** Fails if a node has ended by itself. */
+    void checkNodes() {}
+
+    /** The output of all nodes that have their own, for the message of a failed test. */
+    String logs() {
+        return "";
+    }
+
+    /** Whether the model is whole now, whoever has ended. */
+    boolean ready() {
+        return client.models().stream()
+                .filter(known -> known.id().equals(model))
+                .anyMatch(ModelInfo::ready);
+    }
+
+    void awaitPresent(int workers) {
+        await(workers + " workers").until(() -> present() == workers);
+    }
+
+    long present() {
+        return status().getWorkersList().stream().filter(WorkerStatus::getPresent).count();
+    }
+
+    /** Ids of the workers that serve the model, in the order of their blocks, replicas included. */
+    List<String> chain() {
+        return Serving.chain(status());
+    }
+
+    /** Waits until so many workers serve a part each, and nobody a spare beside it any more. */
+    void awaitOnePartEach(int workers) {
+        await("a part for each of " + workers)
+                .until(() -> {
+                    List<String> chain = chain();
+                    return chain.size() == workers && chain.stream().distinct().count() == workers;
+                });
+    }
+
+    /** Waits until the model is whole, and each of its parts with two of so many workers. */
+    void awaitTwoHolders(int workers) {
+        await("two holders of each part")
+                .until(() -> present() == workers && ready() && chain().size() == 2 * parts);
+    }
+
+    /** Waits until any worker can be lost: each block of the model is served by two. */
+    void awaitSpares() {
+        await("a spare for every block").until(() -> ready() && Serving.twice(status(), model));
+    }
+
+    /** Every shard as its worker last reported it. */
+    List<ShardReport> shards() {
+        return status().getWorkersList().stream()
+                .map(WorkerStatus::getShardsList)
+                .flatMap(Collection::stream)
+                .toList();
+    }
+
+    /** Whether no shard has a session or keeps room for one. */
+    boolean idle() {
+        return shards().stream()
+                .allMatch(shard -> shard.getSessions() == 0 && shard.getKvReserved() == 0);
+    }
+
+    PoolStatus status() {
+        return PoolGrpc.newBlockingStub(channel)
+                .withDeadlineAfter(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
+                .status(PoolStatusRequest.getDefaultInstance());
+    }
+
+    String model() {
+        return model;
+    }
+
+    String address() {
+        return host + ":" + port;
+    }
+
+    InferenceClient client() {
+        return client;
+    }
+
+    /** The coordinator's gRPC services. */
+    ManagedChannel channel() {
+        return channel;
+    }
+
+    Path scratch() {
+        return scratch;
+    }
+
+    /** A channel to a gRPC server of this machine. */
+    static ManagedChannel open(String address) {
+        return NettyChannelBuilder.forTarget(address).usePlaintext().build();
+    }
+
+    @Override
+    public void close() {
+        client.close();
+        channel.shutdownNow();
+    }
+}
