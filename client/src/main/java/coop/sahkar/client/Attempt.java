@@ -6,6 +6,7 @@ import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.routing.Candidate;
 import coop.sahkar.client.routing.Need;
 import coop.sahkar.client.routing.TokenEstimate;
+import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 import java.util.Optional;
 
@@ -16,9 +17,11 @@ final class Attempt {
     private final Need need;
     private final Dispatcher dispatcher;
     private final int firstChar;
-    private final long begunMillis = Dispatcher.nowMillis();
-    private final long begunNanos = System.nanoTime();
-    private long lifeNanos = begunNanos;
+    private final Time time;
+    private final Patience patience;
+    private final long begunMillis;
+    private final long begunNanos;
+    private long lifeNanos;
     private Optional<Duration> firstText = Optional.empty();
     private boolean over;
 
@@ -28,6 +31,11 @@ final class Attempt {
         this.need = need;
         this.dispatcher = dispatcher;
         this.firstChar = firstChar;
+        this.time = dispatcher.time();
+        this.patience = candidate.profile().patience().stretched(time);
+        this.begunMillis = time.monotonicMillis();
+        this.begunNanos = time.nanoTime();
+        this.lifeNanos = begunNanos;
         dispatcher.listener().asked(candidate.pair().provider(), candidate.pair().model());
     }
 
@@ -50,21 +58,20 @@ final class Attempt {
 
     /** How much longer it may be silent; not positive: it is over. */
     Duration patienceLeft() {
-        Patience patience = candidate.profile().patience();
-        long spent = System.nanoTime() - (hasText() ? lifeNanos : begunNanos);
+        long spent = time.nanoTime() - (hasText() ? lifeNanos : begunNanos);
         return (hasText() ? patience.silence() : patience.first()).minusNanos(spent);
     }
 
     void alive() {
-        lifeNanos = System.nanoTime();
+        lifeNanos = time.nanoTime();
     }
 
     void text() {
         alive();
         if (!hasText()) {
-            Duration time = since(begunNanos);
-            firstText = Optional.of(time);
-            dispatcher.answered(candidate, time);
+            Duration elapsed = since(begunNanos);
+            firstText = Optional.of(elapsed);
+            dispatcher.answered(candidate, elapsed);
         }
     }
 
@@ -100,7 +107,7 @@ final class Attempt {
                                 usage));
     }
 
-    private static Duration since(long nanos) {
-        return Duration.ofNanos(System.nanoTime() - nanos);
+    private Duration since(long nanos) {
+        return Duration.ofNanos(time.nanoTime() - nanos);
     }
 }

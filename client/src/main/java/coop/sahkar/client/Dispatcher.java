@@ -10,12 +10,12 @@ import coop.sahkar.client.routing.Policy;
 import coop.sahkar.client.routing.Router;
 import coop.sahkar.client.routing.Standings;
 import coop.sahkar.client.routing.Step;
+import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeUnit;
 
 /**
  * The router with a clock, chance and a memory that all requests of a client share. Deciding and
@@ -26,9 +26,11 @@ final class Dispatcher {
     private final List<Provider> providers;
     private final List<Profile> profiles;
     private final ClientListener listener;
+    private final Time time;
     private Standings standings = Standings.NONE;
 
-    Dispatcher(List<Provider> providers, ClientListener listener) {
+    Dispatcher(List<Provider> providers, ClientListener listener, Time time) {
+        this.time = time;
         this.providers = List.copyOf(providers);
         this.profiles = this.providers.stream().map(Provider::profile).toList();
         this.listener = listener;
@@ -50,6 +52,10 @@ final class Dispatcher {
         return listener;
     }
 
+    Time time() {
+        return time;
+    }
+
     Provider provider(Candidate candidate) {
         return providers.get(candidate.index());
     }
@@ -60,7 +66,7 @@ final class Dispatcher {
 
     /** Decides, and counts the request if somebody is to be asked. */
     synchronized Step next(Need need, List<Candidate> candidates, Course course, Policy policy) {
-        long now = nowMillis();
+        long now = time.monotonicMillis();
         Step step = Router.next(need, candidates, standings, course, policy, now);
         if (step instanceof Step.Ask ask) {
             standings = standings.begun(ask.candidate(), need, now);
@@ -69,7 +75,7 @@ final class Dispatcher {
     }
 
     synchronized Course failed(Candidate candidate, Failure failure, Course course, Policy policy) {
-        long now = nowMillis();
+        long now = time.monotonicMillis();
         if (policy.rests()) {
             standings = standings.failed(candidate.pair(), failure, now);
         }
@@ -82,7 +88,7 @@ final class Dispatcher {
     }
 
     synchronized void exhausted(Candidate candidate, Duration rest) {
-        standings = standings.exhausted(candidate.pair(), rest, nowMillis());
+        standings = standings.exhausted(candidate.pair(), rest, time.monotonicMillis());
     }
 
     synchronized void ended(
@@ -94,15 +100,10 @@ final class Dispatcher {
                         usage.promptTokens(),
                         usage.completionTokens(),
                         begunMillis,
-                        nowMillis());
+                        time.monotonicMillis());
     }
 
     void close() {
         providers.forEach(Provider::close);
-    }
-
-    /** Milliseconds of a clock that nobody sets. */
-    static long nowMillis() {
-        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
     }
 }

@@ -6,6 +6,7 @@ import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.client.routing.TokenEstimate;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -160,6 +161,7 @@ public final class InferenceClient implements AutoCloseable {
         private Optional<Policy> policy = Optional.empty();
         private Transport transport = Transport.OPEN;
         private ClientListener listener = ClientListener.NONE;
+        private Time time = Time.system();
 
         private Builder() {}
 
@@ -231,6 +233,16 @@ public final class InferenceClient implements AutoCloseable {
         }
 
         /**
+         * The clock for timeouts, backoffs and rate limits. Its timeout factor multiplies the
+         * timeouts for silent providers, but not a request's own timeout. Give the same clock to
+         * each of the {@link #providers}. Default: {@link Time#system()}.
+         */
+        public Builder time(Time value) {
+            time = value;
+            return this;
+        }
+
+        /**
          * The client.
          *
          * @throws IllegalArgumentException if two providers have one name, or the key cannot be one
@@ -239,12 +251,12 @@ public final class InferenceClient implements AutoCloseable {
             if (providers.isEmpty()) {
                 Provider pool =
                         PoolProvider.at(
-                                PoolProvider.NAME, addresses, connectTimeout, key, transport);
+                                PoolProvider.NAME, addresses, connectTimeout, key, transport, time);
                 return new InferenceClient(
-                        new Dispatcher(List.of(pool), listener), policy.orElse(Policy.ONCE));
+                        new Dispatcher(List.of(pool), listener, time), policy.orElse(Policy.ONCE));
             }
             return new InferenceClient(
-                    new Dispatcher(providers, listener), policy.orElse(Policy.FALLBACK));
+                    new Dispatcher(providers, listener, time), policy.orElse(Policy.FALLBACK));
         }
     }
 }

@@ -4,18 +4,18 @@ import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
+import coop.sahkar.client.provider.TimedQueue;
 import coop.sahkar.client.routing.Candidate;
 import coop.sahkar.client.routing.Course;
 import coop.sahkar.client.routing.Need;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.client.routing.Step;
+import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.List;
 import java.util.NoSuchElementException;
 import java.util.Optional;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,8 +31,13 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     private final Dispatcher dispatcher;
     private final Policy policy;
     private final long deadlineNanos;
-    private final CountDownLatch cancelled = new CountDownLatch(1);
+    private final Time time;
+
+    /** Ends a backoff when the stream is cancelled. */
+    private final TimedQueue<Boolean> wakeUp;
+
     private final AnswerSoFar soFar = new AnswerSoFar();
+    private volatile boolean cancelled;
     private Course course = Course.NEW;
     private volatile @Nullable Attempt attempt;
     private @Nullable TextPiece next;
@@ -46,8 +51,10 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         this.dispatcher = dispatcher;
         this.candidates = dispatcher.candidates(need);
         this.policy = policy;
+        this.time = dispatcher.time();
+        this.wakeUp = new TimedQueue<>(1, time);
         this.deadlineNanos =
-                System.nanoTime()
+                time.nanoTime()
                         + request.options()
                                 .timeout()
                                 .orElse(coop.sahkar.client.provider.Patience.FOREVER)
@@ -107,7 +114,8 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
 
     /** Ends the work; the reader gets {@link InferenceException.Cancelled}. */
     public void cancel() {
-        cancelled.countDown();
+        cancelled = true;
+        wakeUp.offer(true);
         Attempt running = attempt;
         if (running != null) {
             running.answer().cancel();
@@ -141,7 +149,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     }
 
     private void begin() throws InterruptedException {
-        if (isCancelled()) {
+        if (cancelled) {
             throw fail(Failure.of(FailureKind.CANCELLED, "The generation was cancelled."));
         }
         if (timeLeft().isZero()) {
@@ -157,11 +165,11 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         }
     }
 
-    private void pause(Duration time) throws InterruptedException {
-        dispatcher.listener().waiting(time);
-        course = course.waited(time.toMillis());
-        long nanos = Math.min(time.toNanos(), timeLeft().toNanos());
-        if (cancelled.await(nanos, TimeUnit.NANOSECONDS)) {
+    private void pause(Duration delay) throws InterruptedException {
+        long endNanos = time.nanoTime() + Math.min(delay.toNanos(), timeLeft().toNanos());
+        dispatcher.listener().waiting(delay);
+        course = course.waited(delay.toMillis());
+        if (wakeUp.poll(Duration.ofNanos(endNanos - time.nanoTime())) != null) {
             throw fail(Failure.of(FailureKind.CANCELLED, "The generation was cancelled."));
         }
     }
@@ -186,7 +194,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
                         dispatcher,
                         soFar.text().length());
         attempt = started;
-        if (isCancelled()) {
+        if (cancelled) {
             started.answer().cancel();
         }
     }
@@ -264,20 +272,16 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         return made;
     }
 
-    private boolean isCancelled() {
-        return cancelled.getCount() == 0;
-    }
-
     private Duration longest(Attempt running) {
         Duration patience = running.patienceLeft();
-        Duration time = timeLeft();
-        Duration less = patience.compareTo(time) < 0 ? patience : time;
+        Duration left = timeLeft();
+        Duration less = patience.compareTo(left) < 0 ? patience : left;
         return less.isNegative() ? Duration.ZERO : less;
     }
 
     /** Zero when it is over. */
     private Duration timeLeft() {
-        return Duration.ofNanos(Math.max(0, deadlineNanos - System.nanoTime()));
+        return Duration.ofNanos(Math.max(0, deadlineNanos - time.nanoTime()));
     }
 
     private static Failure tooLate() {

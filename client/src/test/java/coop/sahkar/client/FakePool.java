@@ -1,5 +1,9 @@
 package coop.sahkar.client;
 
+import coop.sahkar.client.pool.PoolProvider;
+import coop.sahkar.client.provider.Patience;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
@@ -64,6 +68,17 @@ final class FakePool implements AutoCloseable {
             out.onNext(end);
             out.onCompleted();
         });
+    }
+
+    /** A provider with the default settings, on this clock. */
+    static PoolProvider provider(String address, Time time) {
+        return PoolProvider.at(
+                PoolProvider.NAME,
+                List.of(CoordinatorAddress.parse(address)),
+                Patience.DEFAULT.connect(),
+                "",
+                Transport.OPEN,
+                time);
     }
 
     String address() {

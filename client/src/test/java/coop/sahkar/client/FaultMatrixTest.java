@@ -1,28 +1,33 @@
 package coop.sahkar.client;
 
+import static coop.sahkar.client.ClientClock.failing;
+import static coop.sahkar.client.ClientClock.result;
+import static coop.sahkar.client.ClientClock.start;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
 import coop.sahkar.client.http.AnthropicProvider;
 import coop.sahkar.client.http.FakeService;
 import coop.sahkar.client.http.OpenAiProvider;
-import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ProblemCode;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
 import java.io.Closeable;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.OptionalInt;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BiFunction;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -37,17 +42,41 @@ class FaultMatrixTest {
     private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who are you?");
     private static final Duration SILENCE = Duration.ofMillis(400);
 
-    /** Beyond what patience and back-off add up to, for a busy machine. */
-    private static final Duration SLACK = Duration.ofSeconds(5);
-
-    /** A machine that does much else must not have waited for anything longer than this. */
-    private static final Duration BUSY = Duration.ofMinutes(5);
-
+    private static final Duration BACKOFF = Duration.ofMillis(20);
     private static final Policy QUICK =
-            Policy.FALLBACK.retries(1).backoff(Duration.ofMillis(20)).waitAtMost(SLACK);
+            Policy.FALLBACK.retries(1).backoff(BACKOFF).waitAtMost(Duration.ofSeconds(5));
 
-    /** A first provider, and what belongs to it. */
-    record First(Provider provider, Closeable service) implements Closeable {
+    /** Timeouts that the clock's factor stretches to {@link #SILENCE}. */
+    private static final Patience TIMEOUTS =
+            new Patience(
+                    Patience.DEFAULT.connect(),
+                    SILENCE.dividedBy(TestDefaults.TIMEOUT_FACTOR),
+                    SILENCE.dividedBy(TestDefaults.TIMEOUT_FACTOR));
+
+    private final ClientClock clock = new ClientClock(TestDefaults.TIMEOUT_FACTOR);
+
+    /**
+     * A first provider, and what belongs to it.
+     *
+     * @param stallsAfter after how many events it falls silent; empty if it fails at once
+     */
+    record First(Provider provider, Closeable service, OptionalInt stallsAfter)
+            implements Closeable {
+        First(Provider provider, Closeable service) {
+            this(provider, service, OptionalInt.empty());
+        }
+
+        void passSilence(ClientClock clock) {
+            stallsAfter.ifPresent(events -> {
+                clock.awaitBlocked(events);
+                clock.expire(SILENCE);
+            });
+        }
+
+        Duration silence() {
+            return stallsAfter.isPresent() ? SILENCE : Duration.ZERO;
+        }
+
         @Override
         public void close() throws IOException {
             service.close();
@@ -56,43 +85,50 @@ class FaultMatrixTest {
 
     /** Makes one. */
     interface Maker {
-        First make() throws IOException;
+        First make(Time time) throws IOException;
+    }
+
+    @AfterEach
+    void closeClock() {
+        clock.close();
     }
 
     private static Maker anthropic(FakeService.Script script) {
-        return anthropic(script, BUSY, BUSY);
+        return anthropic(script, OptionalInt.empty());
     }
 
-    private static Maker anthropic(FakeService.Script script, Duration first, Duration silence) {
-        return () -> {
+    private static Maker anthropic(FakeService.Script script, OptionalInt stallsAfter) {
+        return time -> {
             FakeService service = new FakeService(script);
-            return new First(anthropicAt(service.url(), first, silence), service::close);
+            return new First(anthropicAt(service.url(), time), service::close, stallsAfter);
         };
     }
 
-    private static Provider anthropicAt(String url, Duration first, Duration silence) {
+    private static Provider anthropicAt(String url, Time time) {
         return AnthropicProvider.at(url)
                 .name("first")
                 .key("secret")
-                .patience(new Patience(SLACK, first, silence))
+                .patience(TIMEOUTS)
+                .time(time)
                 .build();
     }
 
     private static Maker pool(FakePool.Script script) {
-        return () -> {
+        return time -> {
             FakePool pool = new FakePool(script);
-            return new First(poolAt(pool.address()), pool::close);
+            return new First(poolAt(pool.address(), time), pool::close);
         };
     }
 
-    private static Provider poolAt(String address) {
-        return PoolProvider.at(address).offering(Offer.of("m"));
+    private static Provider poolAt(String address, Time time) {
+        return FakePool.provider(address, time).offering(Offer.of("m"));
     }
 
-    private static String nowhere() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return "http://127.0.0.1:" + socket.getLocalPort();
-        }
+    private static Maker refused(BiFunction<String, Time, Provider> provider) {
+        return time -> {
+            ClosedPort closed = new ClosedPort();
+            return new First(provider.apply(closed.url(), time), closed);
+        };
     }
 
     private static String begun(String... texts) {
@@ -122,7 +158,7 @@ class FaultMatrixTest {
         return Stream.of(
                 fault(
                         "anthropic: nobody listens",
-                        () -> new First(anthropicAt(nowhere(), BUSY, BUSY), () -> {}),
+                        refused(FaultMatrixTest::anthropicAt),
                         FailureKind.NETWORK),
                 fault(
                         "anthropic: 401",
@@ -142,11 +178,11 @@ class FaultMatrixTest {
                         FailureKind.OVERLOAD),
                 fault(
                         "anthropic: stalls before headers",
-                        anthropic(FakeService.Exchange::stall, SILENCE, BUSY),
+                        anthropic(FakeService.Exchange::stall, OptionalInt.of(0)),
                         FailureKind.TIMEOUT),
                 fault(
                         "anthropic: stalls before text",
-                        anthropic(x -> x.stream().send(begun()).stall(), SILENCE, BUSY),
+                        anthropic(x -> x.stream().send(begun()).stall(), OptionalInt.of(2)),
                         FailureKind.TIMEOUT),
                 fault(
                         "anthropic: hangs up",
@@ -162,7 +198,7 @@ class FaultMatrixTest {
         return Stream.of(
                 fault(
                         "pool: nobody listens",
-                        () -> new First(poolAt(nowhere()), () -> {}),
+                        refused(FaultMatrixTest::poolAt),
                         FailureKind.NETWORK),
                 fault(
                         "pool: full",
@@ -208,12 +244,13 @@ class FaultMatrixTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("beforeText")
-    void theSecondAnswers(String what, Maker maker, FailureKind kind) throws IOException {
-        long start = System.nanoTime();
-        try (First first = maker.make();
+    void theSecondAnswers(String what, Maker maker, FailureKind kind) throws Exception {
+        try (First first = maker.make(clock.time());
                 FakeService second = new FakeService(FakeService.saying("I", " am", " second."));
                 InferenceClient client = client(QUICK, first, second)) {
-            Completion answer = client.complete(QUESTION);
+            Future<Completion> call = start(() -> client.complete(QUESTION));
+            first.passSilence(clock);
+            Completion answer = result(call);
             assertThat(answer.text()).isEqualTo("I am second.");
             assertThat(answer.continued()).isFalse();
             assertThat(answer.tried()).isNotEmpty();
@@ -221,7 +258,11 @@ class FaultMatrixTest {
                     .extracting(tried -> tried.failure().kind())
                     .containsOnly(kind);
             assertThat(second.asked).hasSize(1);
-            assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(SILENCE.plus(BUSY));
+            // A retry follows one backoff, with a jitter of a half.
+            Duration backoff = BACKOFF.multipliedBy(answer.tried().size() - 1);
+            Duration jitter = backoff.dividedBy(2);
+            assertThat(clock.elapsed().minus(first.silence()))
+                    .isBetween(backoff.minus(jitter), backoff.plus(jitter));
         }
     }
 
@@ -233,7 +274,7 @@ class FaultMatrixTest {
                         "anthropic: hangs up", anthropic(x -> x.streamOfKnownLength().send(half))),
                 Arguments.of(
                         "anthropic: stalls",
-                        anthropic(x -> x.stream().send(half).stall(), BUSY, SILENCE)),
+                        anthropic(x -> x.stream().send(half).stall(), OptionalInt.of(4))),
                 Arguments.of(
                         "anthropic: garbage",
                         anthropic(x -> x.stream().send(half).send("data: {{{\n\n"))),
@@ -272,29 +313,30 @@ class FaultMatrixTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("inMidStream")
-    void withoutConsentTheHalfIsAllThereIs(String what, Maker maker) throws IOException {
-        long start = System.nanoTime();
-        try (First first = maker.make();
+    void withoutConsentTheHalfIsAllThereIs(String what, Maker maker) throws Exception {
+        try (First first = maker.make(clock.time());
                 FakeService second = new FakeService(FakeService.saying("no"));
                 InferenceClient client = client(QUICK, first, second);
                 TokenStream stream = client.stream(QUESTION)) {
-            InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> texts(stream));
-            assertThat(failure.failureKind()).isEqualTo(FailureKind.MID_STREAM);
+            Future<InferenceException> call = failing(() -> texts(stream));
+            first.passSilence(clock);
+            assertThat(result(call).failureKind()).isEqualTo(FailureKind.MID_STREAM);
             assertThat(stream.textSoFar()).isEqualTo("one two");
             assertThat(second.asked).isEmpty();
-            assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(SILENCE.plus(BUSY));
+            assertThat(clock.elapsed()).isEqualTo(first.silence());
         }
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("inMidStream")
-    void withConsentTheSecondGoesOnBehindIt(String what, Maker maker) throws IOException {
-        try (First first = maker.make();
+    void withConsentTheSecondGoesOnBehindIt(String what, Maker maker) throws Exception {
+        try (First first = maker.make(clock.time());
                 FakeService second = new FakeService(FakeService.saying(" three", " four"));
                 InferenceClient client = client(QUICK.allowContinuing(), first, second);
                 TokenStream stream = client.stream(QUESTION)) {
-            assertThat(texts(stream)).containsExactly("one", " two", " three", " four");
+            Future<List<String>> call = start(() -> texts(stream));
+            first.passSilence(clock);
+            assertThat(result(call)).containsExactly("one", " two", " three", " four");
             Completion answer = stream.completion();
             assertThat(answer.text()).isEqualTo("one two three four");
             assertThat(answer.continued()).isTrue();
@@ -306,13 +348,14 @@ class FaultMatrixTest {
         }
     }
 
-    private static InferenceClient client(Policy policy, First first, FakeService second) {
+    private InferenceClient client(Policy policy, First first, FakeService second) {
         Provider last =
                 OpenAiProvider.at(second.url())
                         .name("second")
+                        .time(clock.time())
                         .continuation(coop.sahkar.client.http.Continuation.LAST_MESSAGE)
                         .build();
-        return InferenceClient.builder().providers(first.provider(), last).policy(policy).build();
+        return clock.client(policy, first.provider(), last);
     }
 
     private static List<String> texts(TokenStream stream) {

@@ -6,15 +6,18 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.http.OpenAiProvider;
+import coop.sahkar.client.routing.Policy;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ProblemCode;
+import coop.sahkar.proto.v1.ResumePoint;
+import coop.sahkar.proto.v1.Started;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -22,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -36,7 +40,7 @@ class InferenceClientTest {
     @Test
     void completesAnAnswer() throws IOException {
         try (FakePool pool = FakePool.saying("I", " am", " tiny.");
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             Completion answer = client.complete(QUESTION);
 
             assertThat(answer.text()).isEqualTo("I am tiny.");
@@ -68,7 +72,7 @@ class InferenceClientTest {
                         .seed(42)
                         .build();
         try (FakePool pool = FakePool.saying("x");
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             client.complete(InferenceRequest.prompt("tiny", "Once").with(options));
 
             GenerateRequest asked = pool.asked.get(0);
@@ -110,7 +114,7 @@ class InferenceClientTest {
             "<to"
         };
         try (FakePool pool = FakePool.saying(FakePool.finishedByItself(6), said);
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             Completion answer = client.complete(request);
 
             Chat asked = pool.asked.get(0).getChat();
@@ -129,7 +133,7 @@ class InferenceClientTest {
     @Test
     void sendsTheFormOfTheAnswer() throws IOException {
         try (FakePool pool = FakePool.saying("{}");
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             client.complete(QUESTION.with(new AnswerFormat.JsonObject()));
             client.complete(QUESTION.with(new AnswerFormat.JsonSchema("s", "{\"type\":\"null\"}")));
             client.complete(QUESTION);
@@ -146,10 +150,11 @@ class InferenceClientTest {
     @Test
     void tokensAreCountedByWhoeverHasTheModelAndElseGuessed() throws IOException {
         try (FakePool pool = FakePool.saying("x");
-                InferenceClient client = InferenceClient.connect(pool.address());
+                InferenceClient client = connect(pool.address());
+                ClosedPort closed = new ClosedPort();
                 InferenceClient other =
                         InferenceClient.builder()
-                                .providers(OpenAiProvider.at("http://127.0.0.1:9/v1").build())
+                                .providers(OpenAiProvider.at(closed.url()).build())
                                 .build()) {
             InferenceRequest request = InferenceRequest.prompt("tiny", "Once upon");
             assertThat(client.countTokens(request)).isEqualTo(9);
@@ -173,7 +178,7 @@ class InferenceClientTest {
                     });
                 };
         try (FakePool pool = new FakePool(script);
-                InferenceClient client = InferenceClient.connect(pool.address());
+                InferenceClient client = connect(pool.address());
                 TokenStream stream = client.stream(QUESTION)) {
             assertThat(stream.next()).isEqualTo(new TextPiece("first", 4, 1));
             assertThat(stream.answering()).isPresent();
@@ -189,7 +194,7 @@ class InferenceClientTest {
         String[] words = new String[10_000];
         Arrays.fill(words, "w");
         try (FakePool pool = FakePool.saying(words);
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             assertThat(client.complete(QUESTION).text()).hasSize(10_000);
         }
     }
@@ -197,10 +202,11 @@ class InferenceClientTest {
     @Test
     void tellsAListener() throws Exception {
         try (FakePool pool = FakePool.saying("a", "b");
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             Listener listener = new Listener();
             client.stream(QUESTION, listener);
-            assertThat(listener.done.get(5, TimeUnit.MINUTES).text()).isEqualTo("ab");
+            assertThat(listener.done.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS).text())
+                    .isEqualTo("ab");
             assertThat(listener.pieces).containsExactly("a", "b");
         }
     }
@@ -208,13 +214,13 @@ class InferenceClientTest {
     @Test
     void cancellingReachesThePoolAndTheReader() throws Exception {
         try (FakePool pool = new FakePool((request, out) -> out.onNext(FakePool.started()));
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             Listener listener = new Listener();
             Runnable cancel = client.stream(QUESTION, listener);
             await().until(() -> pool.asked.size() == 1);
             cancel.run();
 
-            assertThatThrownBy(() -> listener.done.get(5, TimeUnit.MINUTES))
+            assertThatThrownBy(() -> listener.done.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
                     .hasCauseInstanceOf(InferenceException.Cancelled.class);
             await().until(() -> pool.cancelled.get() == 1);
         }
@@ -228,7 +234,7 @@ class InferenceClientTest {
                     out.onNext(FakePool.delta(4, "one"));
                 };
         try (FakePool pool = new FakePool(script);
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             try (TokenStream stream = client.stream(QUESTION)) {
                 assertThat(stream.next().text()).isEqualTo("one");
             }
@@ -237,14 +243,55 @@ class InferenceClientTest {
     }
 
     @Test
-    void aDeadlineEndsTheWaitAndTheWork() throws IOException {
-        GenerationOptions hasty =
-                GenerationOptions.builder().timeout(Duration.ofMillis(200)).build();
-        try (FakePool pool = new FakePool((request, out) -> out.onNext(FakePool.started()));
-                InferenceClient client = InferenceClient.connect(pool.address())) {
-            assertThatThrownBy(() -> client.complete(QUESTION.with(hasty)))
+    void aDeadlineEndsTheWaitAndTheWork() throws Exception {
+        // gRPC enforces the same timeout on real time, which must not be what ends the call.
+        Duration timeout = TestDefaults.HANG.multipliedBy(10);
+        GenerationOptions options = GenerationOptions.builder().timeout(timeout).build();
+        try (ClientClock clock = new ClientClock(TestDefaults.TIMEOUT_FACTOR);
+                FakePool pool = new FakePool((request, out) -> out.onNext(FakePool.started()));
+                InferenceClient client =
+                        clock.client(
+                                Policy.ONCE, FakePool.provider(pool.address(), clock.time()))) {
+            Future<InferenceException> call =
+                    ClientClock.failing(() -> client.complete(QUESTION.with(options)));
+            clock.awaitBlocked(1);
+            clock.expire(timeout);
+
+            assertThat(ClientClock.result(call))
                     .isInstanceOf(InferenceException.DeadlineExceeded.class);
-            await().until(() -> pool.cancelled.get() == pool.asked.size());
+            await().until(() -> pool.cancelled.get() == 1);
+        }
+    }
+
+    @Test
+    void aResponseIsResumedForThirtySecondsTimesTheTimeoutFactor() throws Exception {
+        Started.Builder started =
+                FakePool.started().getStarted().toBuilder()
+                        .setResume(ResumePoint.getDefaultInstance());
+        FakePool.Script unavailable =
+                (request, out) -> {
+                    if (!request.hasResume()) {
+                        out.onNext(GenerationEvent.newBuilder().setStarted(started).build());
+                    }
+                    out.onError(Status.UNAVAILABLE.asException());
+                };
+        try (ClientClock clock = new ClientClock(TestDefaults.TIMEOUT_FACTOR);
+                FakePool pool = new FakePool(unavailable);
+                InferenceClient client =
+                        clock.client(
+                                Policy.ONCE, FakePool.provider(pool.address(), clock.time()))) {
+            Future<InferenceException> call = ClientClock.failing(() -> client.complete(QUESTION));
+            clock.time().awaitSleepers(1);
+            assertThat(pool.asked).hasSize(2);
+
+            clock.time().jump(Duration.ofSeconds(clock.time().stretch(30)));
+            await().until(() -> pool.asked.size() == 3);
+            clock.time().awaitSleepers(1);
+            assertThat(call).isNotDone();
+
+            clock.time().advance(Duration.ofMillis(100));
+            assertThat(ClientClock.result(call)).isInstanceOf(InferenceException.Lost.class);
+            assertThat(pool.asked).hasSize(4);
         }
     }
 
@@ -271,7 +318,7 @@ class InferenceClientTest {
                     out.onCompleted();
                 };
         try (FakePool pool = new FakePool(script);
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             InferenceException failure =
                     catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
             assertThat(failure.getClass().getSimpleName()).isEqualTo(type);
@@ -296,7 +343,7 @@ class InferenceClientTest {
         FakePool.Script script =
                 (request, out) -> out.onError(code.toStatus().withDescription("why").asException());
         try (FakePool pool = new FakePool(script);
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             InferenceException failure =
                     catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
             assertThat(failure.kind()).contains(kind);
@@ -314,8 +361,7 @@ class InferenceClientTest {
                 };
         try (FakePool first = new FakePool(breaks);
                 FakePool second = FakePool.saying("other");
-                InferenceClient client =
-                        InferenceClient.connect(first.address(), second.address());
+                InferenceClient client = connect(first.address(), second.address());
                 TokenStream stream = client.stream(QUESTION)) {
             assertThat(stream.next().text()).isEqualTo("half");
             assertThatThrownBy(stream::hasNext).isInstanceOf(InferenceException.Lost.class);
@@ -327,7 +373,7 @@ class InferenceClientTest {
     @Test
     void anEndWithoutAWordIsAFailure() throws IOException {
         try (FakePool pool = new FakePool((request, out) -> out.onCompleted());
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             assertThatThrownBy(() -> client.complete(QUESTION))
                     .isInstanceOf(InferenceException.PoolFault.class)
                     .hasMessageContaining("without saying how");
@@ -341,9 +387,9 @@ class InferenceClientTest {
                     out.onNext(FakePool.failed(ProblemCode.PROBLEM_CODE_MODEL_INCOMPLETE, "", 0));
                     out.onCompleted();
                 };
-        String away = "127.0.0.1:" + unusedPort();
-        try (FakePool pool = new FakePool(lacks);
-                InferenceClient client = InferenceClient.connect(pool.address(), away)) {
+        try (ClosedPort away = new ClosedPort();
+                FakePool pool = new FakePool(lacks);
+                InferenceClient client = connect(pool.address(), away.address())) {
             assertThatThrownBy(() -> client.complete(QUESTION))
                     .isInstanceOf(InferenceException.ModelIncomplete.class)
                     .hasMessage("said so");
@@ -352,8 +398,9 @@ class InferenceClientTest {
 
     @Test
     void nobodyThere() throws IOException {
-        String address = "127.0.0.1:" + unusedPort();
-        try (InferenceClient client = InferenceClient.connect(address)) {
+        try (ClosedPort closed = new ClosedPort();
+                InferenceClient client = connect(closed.address())) {
+            String address = closed.address();
             assertThatThrownBy(() -> client.complete(QUESTION))
                     .isInstanceOf(InferenceException.Unreachable.class)
                     .hasMessageContaining(address);
@@ -365,9 +412,9 @@ class InferenceClientTest {
 
     @Test
     void theSecondCoordinatorAnswersAndIsAskedFirstFromThenOn() throws IOException {
-        try (FakePool second = FakePool.saying("here");
-                InferenceClient client =
-                        InferenceClient.connect("127.0.0.1:" + unusedPort(), second.address())) {
+        try (ClosedPort first = new ClosedPort();
+                FakePool second = FakePool.saying("here");
+                InferenceClient client = connect(first.address(), second.address())) {
             assertThat(client.complete(QUESTION).text()).isEqualTo("here");
             assertThat(client.complete(QUESTION).text()).isEqualTo("here");
             assertThat(client.models()).hasSize(1);
@@ -384,8 +431,7 @@ class InferenceClientTest {
                 };
         try (FakePool first = new FakePool(follower);
                 FakePool second = FakePool.saying("here");
-                InferenceClient client =
-                        InferenceClient.connect(first.address(), second.address())) {
+                InferenceClient client = connect(first.address(), second.address())) {
             assertThat(client.complete(QUESTION).text()).isEqualTo("here");
         }
     }
@@ -393,7 +439,7 @@ class InferenceClientTest {
     @Test
     void listsModels() throws IOException {
         try (FakePool pool = FakePool.saying();
-                InferenceClient client = InferenceClient.connect(pool.address())) {
+                InferenceClient client = connect(pool.address())) {
             ModelInfo model = client.models().get(0);
             assertThat(model.id()).isEqualTo("tiny@00");
             assertThat(model.ready()).isFalse();
@@ -402,10 +448,11 @@ class InferenceClientTest {
         }
     }
 
-    private static int unusedPort() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        }
+    private static InferenceClient connect(String... addresses) {
+        return InferenceClient.builder()
+                .addresses(List.of(addresses))
+                .time(TestDefaults.TIME)
+                .build();
     }
 
     private static final class Listener implements GenerationListener {

@@ -3,11 +3,11 @@ package coop.sahkar.client;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.testing.SystemStage;
 import java.io.DataInputStream;
 import java.io.File;
 import java.io.IOException;
 import java.io.InputStream;
-import java.net.URI;
 import java.net.URISyntaxException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -40,6 +40,7 @@ class Java17Test {
                     + "|error_prone_annotations|animal-sniffer|tools.jackson|org.slf4j|org.jspecify).*[.]jar";
 
     @Test
+    @SystemStage
     void theExamplesOfTheDocumentationCompileAndRun(@TempDir Path folder) throws Exception {
         Optional<Path> java = java17();
         assumeTrue(java.isPresent(), "the client on Java 17, of which no JDK is here");
@@ -130,16 +131,18 @@ class Java17Test {
     }
 
     private static List<Path> library() throws URISyntaxException {
-        URI tests = Java17Test.class.getProtectionDomain().getCodeSource().getLocation().toURI();
+        List<Path> tests = List.of(location(Java17Test.class), location(SystemStage.class));
         return Pattern.compile(File.pathSeparator, Pattern.LITERAL)
                 .splitAsStream(System.getProperty("java.class.path"))
                 .filter(place -> !place.isEmpty())
                 .map(Path::of)
-                .filter(place ->
-                        Files.isDirectory(place)
-                                ? !place.toUri().equals(tests)
-                                : place.toString().matches(BROUGHT))
+                .filter(place -> !tests.contains(place))
+                .filter(place -> Files.isDirectory(place) || place.toString().matches(BROUGHT))
                 .toList();
+    }
+
+    private static Path location(Class<?> type) throws URISyntaxException {
+        return Path.of(type.getProtectionDomain().getCodeSource().getLocation().toURI());
     }
 
     private static String joined(List<Path> places) {

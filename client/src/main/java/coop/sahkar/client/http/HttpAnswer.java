@@ -6,6 +6,8 @@ import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.AnswerThreads;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
+import coop.sahkar.client.provider.TimedQueue;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.http.HttpClient;
@@ -14,12 +16,8 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.List;
 import java.util.Locale;
-import java.util.concurrent.ArrayBlockingQueue;
-import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -38,8 +36,8 @@ final class HttpAnswer implements Answer {
     private final HttpRequest request;
     private final String service;
     private final Dialect.Reading reading;
-    private final BlockingQueue<AnswerEvent> events =
-            new ArrayBlockingQueue<>(Bounds.MAX_WAITING_EVENTS);
+    private final Time time;
+    private final TimedQueue<AnswerEvent> events;
     private final Thread thread;
     private final Consumer<HttpAnswer> whenOver;
     private volatile @Nullable InputStream body;
@@ -54,12 +52,15 @@ final class HttpAnswer implements Answer {
             HttpRequest request,
             String service,
             Dialect.Reading reading,
+            Time time,
             Consumer<HttpAnswer> whenOver) {
         this.whenOver = whenOver;
         this.client = client;
         this.request = request;
         this.service = service;
         this.reading = reading;
+        this.time = time;
+        this.events = new TimedQueue<>(Bounds.MAX_WAITING_EVENTS, time);
         this.thread = AnswerThreads.thread("sahkar-http", this::run);
     }
 
@@ -70,8 +71,7 @@ final class HttpAnswer implements Answer {
 
     @Override
     public AnswerEvent take(Duration longest) throws InterruptedException {
-        AnswerEvent event =
-                cancelled ? CANCELLED : events.poll(longest.toNanos(), TimeUnit.NANOSECONDS);
+        AnswerEvent event = cancelled ? CANCELLED : events.poll(longest);
         if (cancelled) {
             return CANCELLED;
         }
@@ -145,17 +145,11 @@ final class HttpAnswer implements Answer {
         if (response.statusCode() != 200) {
             String said =
                     new String(body.readNBytes(Bounds.MAX_ERROR_BYTES), StandardCharsets.UTF_8);
-            fail(
-                    Refusals.of(
-                            service,
-                            response.statusCode(),
-                            header::firstValue,
-                            said,
-                            Instant.now()));
+            fail(Refusals.of(service, response.statusCode(), header::firstValue, said, time.now()));
             return;
         }
         put(new AnswerEvent.Alive());
-        var rest = Rests.used(header::firstValue, Instant.now());
+        var rest = Rests.used(header::firstValue, time.now());
         if (rest.isPresent()) {
             put(new AnswerEvent.Exhausted(rest.get()));
         }

@@ -9,6 +9,7 @@ import coop.sahkar.client.provider.Failure;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;
@@ -17,14 +18,14 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 
 /**
  * A service over HTTP that speaks one dialect. Redirects are not followed: a key goes nowhere else.
@@ -35,16 +36,18 @@ final class HttpService implements Provider {
     private final Profile profile;
     private final URI base;
     private final Dialect dialect;
+    private final Time time;
     private final HttpClient client;
     private final Set<HttpAnswer> running = ConcurrentHashMap.newKeySet();
 
-    HttpService(Profile profile, URI base, Dialect dialect) {
+    HttpService(Profile profile, URI base, Dialect dialect, Time time) {
         this.profile = profile;
         this.base = base;
         this.dialect = dialect;
+        this.time = time;
         this.client =
                 HttpClient.newBuilder()
-                        .connectTimeout(profile.patience().connect())
+                        .connectTimeout(profile.patience().stretched(time).connect())
                         .followRedirects(HttpClient.Redirect.NEVER)
                         .build();
     }
@@ -86,7 +89,7 @@ final class HttpService implements Provider {
                         .build();
         String name = profile.name();
         HttpAnswer answer =
-                new HttpAnswer(client, request, name, dialect.reading(name), running::remove);
+                new HttpAnswer(client, request, name, dialect.reading(name), time, running::remove);
         running.add(answer);
         return answer.start();
     }
@@ -105,17 +108,20 @@ final class HttpService implements Provider {
     @Override
     public List<String> modelNames() {
         FutureTask<List<String>> listing = new FutureTask<>(this::list);
+        long timeoutMillis = time.stretch(LIST_TIMEOUT.toMillis());
+        Future<?> timeout =
+                time.timer()
+                        .schedule(() -> listing.cancel(true), timeoutMillis, TimeUnit.MILLISECONDS);
         AnswerThreads.thread("sahkar-models", listing).start();
         try {
-            return listing.get(LIST_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+            return listing.get();
         } catch (ExecutionException e) {
             throw e.getCause() instanceof InferenceException known
                     ? known
                     : InferenceException.of(
                             Failure.of(
                                     FailureKind.BROKEN, profile.name() + ": " + e.getCause(), e));
-        } catch (TimeoutException e) {
-            listing.cancel(true);
+        } catch (CancellationException e) {
             throw InferenceException.of(
                     Failure.of(
                             FailureKind.TIMEOUT,
@@ -125,6 +131,8 @@ final class HttpService implements Provider {
             Thread.currentThread().interrupt();
             throw InferenceException.of(
                     Failure.of(FailureKind.CANCELLED, "The asking thread was interrupted."));
+        } finally {
+            timeout.cancel(false);
         }
     }
 
@@ -147,7 +155,7 @@ final class HttpService implements Provider {
                                     response.statusCode(),
                                     response.headers()::firstValue,
                                     said,
-                                    Instant.now()));
+                                    time.now()));
                 }
                 return names(HttpAnswer.whole(body));
             }

@@ -6,6 +6,7 @@ import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Profile;
+import coop.sahkar.proto.time.Time;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -26,6 +27,7 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
     private Allowance allowance = Allowance.UNBOUNDED;
     private Patience patience = Patience.DEFAULT;
     private String key = "";
+    private Time time = Time.system();
 
     ServiceBuilder(String baseUrl, Set<Feature> features, Set<String> parameters) {
         this.base = HttpService.base(baseUrl);
@@ -93,6 +95,12 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
         return self();
     }
 
+    /** The clock for its timeouts: the same as the client's. Default: {@link Time#system()}. */
+    public B time(Time value) {
+        time = value;
+        return self();
+    }
+
     final String serviceName() {
         return name;
     }
@@ -113,7 +121,7 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
         }
         Profile profile =
                 new Profile(name, all, features, parameters, dataUse, allowance, patience);
-        return new HttpService(profile, base, dialect);
+        return new HttpService(profile, base, dialect, time);
     }
 
     private static Offer continuing(Offer offer) {

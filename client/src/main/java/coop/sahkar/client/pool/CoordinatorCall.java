@@ -1,5 +1,7 @@
 package coop.sahkar.client.pool;
 
+import coop.sahkar.client.provider.TimedQueue;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
@@ -8,9 +10,6 @@ import io.grpc.Status;
 import io.grpc.stub.ClientCallStreamObserver;
 import io.grpc.stub.ClientResponseObserver;
 import java.time.Duration;
-import java.util.concurrent.ArrayBlockingQueue;
-import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -31,17 +30,21 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
     }
 
     private final CoordinatorChannel coordinator;
-    // One place more than the window, for the end.
-    private final BlockingQueue<Signal> arrived = new ArrayBlockingQueue<>(WINDOW + 1);
+    private final TimedQueue<Signal> arrived;
     private @Nullable ClientCallStreamObserver<GenerateRequest> call;
 
-    private CoordinatorCall(CoordinatorChannel coordinator) {
+    private CoordinatorCall(CoordinatorChannel coordinator, Time time) {
         this.coordinator = coordinator;
+        // One place more than the window, for the end.
+        this.arrived = new TimedQueue<>(WINDOW + 1, time);
     }
 
     static CoordinatorCall start(
-            CoordinatorChannel coordinator, GenerateRequest request, @Nullable Deadline deadline) {
-        CoordinatorCall call = new CoordinatorCall(coordinator);
+            CoordinatorChannel coordinator,
+            GenerateRequest request,
+            @Nullable Deadline deadline,
+            Time time) {
+        CoordinatorCall call = new CoordinatorCall(coordinator, time);
         GenerationGrpc.GenerationStub stub = GenerationGrpc.newStub(coordinator.channel());
         (deadline == null ? stub : stub.withDeadline(deadline)).generate(request, call);
         return call;
@@ -57,7 +60,7 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
      * @return nothing if none came in this time
      */
     @Nullable Signal take(Duration longest) throws InterruptedException {
-        Signal signal = arrived.poll(longest.toNanos(), TimeUnit.NANOSECONDS);
+        Signal signal = arrived.poll(longest);
         if (signal instanceof Signal.Event && call != null) {
             call.request(1);
         }
@@ -78,16 +81,22 @@ final class CoordinatorCall implements ClientResponseObserver<GenerateRequest, G
 
     @Override
     public void onNext(GenerationEvent event) {
-        arrived.add(new Signal.Event(event));
+        enqueue(new Signal.Event(event));
     }
 
     @Override
     public void onError(Throwable failure) {
-        arrived.add(new Signal.End(Status.fromThrowable(failure)));
+        enqueue(new Signal.End(Status.fromThrowable(failure)));
     }
 
     @Override
     public void onCompleted() {
-        arrived.add(new Signal.End(Status.OK));
+        enqueue(new Signal.End(Status.OK));
+    }
+
+    private void enqueue(Signal signal) {
+        if (!arrived.offer(signal)) {
+            throw new IllegalStateException("more events arrived than were requested");
+        }
     }
 }

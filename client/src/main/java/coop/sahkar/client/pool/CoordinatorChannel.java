@@ -1,6 +1,7 @@
 package coop.sahkar.client.pool;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.ManagedChannel;
@@ -34,7 +35,12 @@ record CoordinatorChannel(CoordinatorAddress address, ManagedChannel channel) {
      * @param transport in the open, or encrypted
      */
     static CoordinatorChannel to(
-            CoordinatorAddress address, Duration connectTimeout, String key, Transport transport) {
+            CoordinatorAddress address,
+            Duration connectTimeout,
+            String key,
+            Transport transport,
+            Time time) {
+        long connectMillis = time.stretch(Math.min(connectTimeout.toMillis(), Integer.MAX_VALUE));
         ManagedChannel channel =
                 transport
                         .secure(
@@ -42,9 +48,10 @@ record CoordinatorChannel(CoordinatorAddress address, ManagedChannel channel) {
                                 PeerRule.COORDINATOR)
                         .withOption(
                                 ChannelOption.CONNECT_TIMEOUT_MILLIS,
-                                (int) connectTimeout.toMillis())
+                                (int) Math.min(connectMillis, Integer.MAX_VALUE))
                         .keepAliveTime(KEEP_ALIVE_SECONDS, TimeUnit.SECONDS)
-                        .keepAliveTimeout(KEEP_ALIVE_TIMEOUT_SECONDS, TimeUnit.SECONDS)
+                        .keepAliveTimeout(
+                                time.stretch(KEEP_ALIVE_TIMEOUT_SECONDS), TimeUnit.SECONDS)
                         .intercept(MetadataUtils.newAttachHeadersInterceptor(headers(key)))
                         .build();
         return new CoordinatorChannel(address, channel);

@@ -7,6 +7,7 @@ import coop.sahkar.client.provider.AnswerEvent;
 import coop.sahkar.client.provider.Call;
 import coop.sahkar.client.provider.Failure;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -18,7 +19,6 @@ import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -37,6 +37,7 @@ final class PoolAnswer implements Answer {
     private final Progress progress = new Progress();
     private Iterator<CoordinatorChannel> coordinators;
     private final CoordinatorRing ring;
+    private final Time time;
     private final ToolCalls calls;
     private @Nullable AnswerEvent last;
 
@@ -50,16 +51,17 @@ final class PoolAnswer implements Answer {
     private long lostNanos;
     private boolean lost;
 
-    PoolAnswer(Call call, CoordinatorRing ring) {
+    PoolAnswer(Call call, CoordinatorRing ring, Time time) {
         this.request = Wire.toMessage(call);
         this.deadline =
                 call.timeLeft()
-                        .map(time -> Deadline.after(time.toMillis(), TimeUnit.MILLISECONDS))
+                        .map(left -> Deadline.after(left.toMillis(), TimeUnit.MILLISECONDS))
                         .orElse(null);
         this.ring = ring;
+        this.time = time;
         this.calls = new ToolCalls(call.request().tools());
         this.coordinators = ring.inOrder().iterator();
-        this.current = CoordinatorCall.start(coordinators.next(), request, deadline);
+        this.current = CoordinatorCall.start(coordinators.next(), request, deadline, time);
     }
 
     @Override
@@ -181,18 +183,19 @@ final class PoolAnswer implements Answer {
         if (!progress.resumable() || cancelled) {
             return false;
         }
-        long now = System.nanoTime();
+        long now = time.nanoTime();
         if (!lost) {
             lost = true;
             lostNanos = now;
             coordinators = others();
-        } else if (now - lostNanos > RESUME_NANOS) {
+        } else if (now - lostNanos > time.stretch(RESUME_NANOS)) {
             return false;
         } else if (!coordinators.hasNext()) {
-            LockSupport.parkNanos(AGAIN_NANOS);
+            time.park(AGAIN_NANOS, TimeUnit.NANOSECONDS);
             coordinators = ring.inOrder().iterator();
         }
-        current = CoordinatorCall.start(coordinators.next(), progress.goOn(request), deadline);
+        current =
+                CoordinatorCall.start(coordinators.next(), progress.goOn(request), deadline, time);
         if (cancelled) {
             current.cancel();
         }
@@ -212,7 +215,7 @@ final class PoolAnswer implements Answer {
         if (!coordinators.hasNext()) {
             return false;
         }
-        current = CoordinatorCall.start(coordinators.next(), request, deadline);
+        current = CoordinatorCall.start(coordinators.next(), request, deadline, time);
         if (cancelled) {
             current.cancel();
         }

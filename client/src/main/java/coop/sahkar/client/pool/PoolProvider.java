@@ -13,6 +13,7 @@ import coop.sahkar.client.provider.Offer;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Profile;
 import coop.sahkar.client.provider.Provider;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.CountTokensReply;
 import coop.sahkar.proto.v1.GenerationGrpc;
@@ -62,9 +63,12 @@ public final class PoolProvider implements Provider {
 
     private final Profile profile;
     private final CoordinatorRing ring;
+    private final Time time;
 
-    private PoolProvider(String name, List<Offer> offers, CoordinatorRing ring, Duration connect) {
+    private PoolProvider(
+            String name, List<Offer> offers, CoordinatorRing ring, Duration connect, Time time) {
         this.ring = ring;
+        this.time = time;
         this.profile =
                 new Profile(
                         name,
@@ -112,6 +116,21 @@ public final class PoolProvider implements Provider {
             Duration connectTimeout,
             String key,
             Transport transport) {
+        return at(name, addresses, connectTimeout, key, transport, Time.system());
+    }
+
+    /**
+     * The same with a clock for its timeouts, which should be the client's.
+     *
+     * @throws IllegalArgumentException if there is no address or the key has invalid characters
+     */
+    public static PoolProvider at(
+            String name,
+            List<CoordinatorAddress> addresses,
+            Duration connectTimeout,
+            String key,
+            Transport transport,
+            Time time) {
         if (!key.matches("[!-~]*")) {
             throw new IllegalArgumentException(
                     "an API key has letters, digits and signs, no blanks and no line ends");
@@ -121,14 +140,15 @@ public final class PoolProvider implements Provider {
         }
         CoordinatorRing ring =
                 new CoordinatorRing(
-                        addresses, at -> CoordinatorChannel.to(at, connectTimeout, key, transport));
-        return new PoolProvider(name, List.of(), ring, connectTimeout);
+                        addresses,
+                        at -> CoordinatorChannel.to(at, connectTimeout, key, transport, time));
+        return new PoolProvider(name, List.of(), ring, connectTimeout, time);
     }
 
     /** The same pool, asked for these models only; their aliases are what requests may say. */
     public PoolProvider offering(Offer... offers) {
         return new PoolProvider(
-                profile.name(), List.of(offers), ring, profile.patience().connect());
+                profile.name(), List.of(offers), ring, profile.patience().connect(), time);
     }
 
     @Override
@@ -138,7 +158,7 @@ public final class PoolProvider implements Provider {
 
     @Override
     public Answer ask(Call call) {
-        return new PoolAnswer(call, ring);
+        return new PoolAnswer(call, ring, time);
     }
 
     /**
@@ -150,7 +170,8 @@ public final class PoolProvider implements Provider {
         return fromAny(channel ->
                         ModelsGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(
-                                        QUESTION_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                                        time.stretch(QUESTION_TIMEOUT.toMillis()),
+                                        TimeUnit.MILLISECONDS)
                                 .list(ListModelsRequest.getDefaultInstance()))
                 .getModelsList()
                 .stream()
@@ -164,7 +185,8 @@ public final class PoolProvider implements Provider {
                 fromAny(channel ->
                         GenerationGrpc.newBlockingStub(channel)
                                 .withDeadlineAfter(
-                                        QUESTION_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                                        time.stretch(QUESTION_TIMEOUT.toMillis()),
+                                        TimeUnit.MILLISECONDS)
                                 .countTokens(Wire.input(request, model, "").build()));
         if (reply.hasProblem()) {
             throw InferenceException.of(

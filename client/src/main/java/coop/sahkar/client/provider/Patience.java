@@ -1,5 +1,6 @@
 package coop.sahkar.client.provider;
 
+import coop.sahkar.proto.time.Time;
 import java.time.Duration;
 
 /**
@@ -21,6 +22,19 @@ public record Patience(Duration connect, Duration first, Duration silence) {
         if (isNone(connect) || isNone(first) || isNone(silence)) {
             throw new IllegalArgumentException("patience must be positive");
         }
+    }
+
+    /** These timeouts times the clock's timeout factor, which extends none beyond a year. */
+    public Patience stretched(Time time) {
+        return new Patience(stretch(connect, time), stretch(first, time), stretch(silence, time));
+    }
+
+    private static Duration stretch(Duration timeout, Time time) {
+        if (timeout.compareTo(FOREVER) >= 0) {
+            return timeout;
+        }
+        Duration stretched = timeout.multipliedBy(time.stretch(1));
+        return stretched.compareTo(FOREVER) < 0 ? stretched : FOREVER;
     }
 
     private static boolean isNone(Duration time) {

@@ -49,6 +49,13 @@ public final class FakeService implements AutoCloseable {
         return "http://127.0.0.1:" + server.getLocalPort() + "/v1";
     }
 
+    /** Writes to the latest connection, whose script has stalled. */
+    public void send(String text) throws IOException {
+        sockets.get(sockets.size() - 1)
+                .getOutputStream()
+                .write(text.getBytes(StandardCharsets.UTF_8));
+    }
+
     private void accept() {
         while (!server.isClosed()) {
             try {

@@ -1,9 +1,14 @@
 package coop.sahkar.client.http;
 
+import static coop.sahkar.client.ClientClock.failing;
+import static coop.sahkar.client.ClientClock.result;
+import static coop.sahkar.client.ClientClock.start;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.client.ClientClock;
+import coop.sahkar.client.ClosedPort;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
@@ -18,14 +23,15 @@ import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -38,16 +44,46 @@ class FaultTest {
     private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who are you?");
     private static final Duration SILENCE = Duration.ofMillis(400);
 
-    private static final Duration UNHURRIED = Duration.ofMinutes(9);
-
-    /** Beyond what patience and back-off add up to, for a busy machine. */
-    private static final Duration SLACK = Duration.ofSeconds(5);
-
-    /** A machine that does much else must not have waited for anything longer than this. */
-    private static final Duration BUSY = Duration.ofMinutes(5);
-
+    private static final Duration BACKOFF = Duration.ofMillis(20);
     private static final Policy QUICK =
-            Policy.FALLBACK.retries(1).backoff(Duration.ofMillis(20)).waitAtMost(SLACK);
+            Policy.FALLBACK.retries(1).backoff(BACKOFF).waitAtMost(Duration.ofSeconds(5));
+
+    /** The headers, the start of the response and two pieces. */
+    private static final int EVENTS_OF_TWO_PIECES = 4;
+
+    private final ClientClock clock = new ClientClock(1);
+
+    /** What a test does while the client waits for the first service. */
+    interface Wait {
+        Wait NONE = (clock, service) -> {};
+
+        void pass(ClientClock clock, FakeService service) throws IOException;
+    }
+
+    @AfterEach
+    void closeClock() {
+        clock.close();
+    }
+
+    /** The service is silent after this many events, until the timeout. */
+    private static Wait silence(int events) {
+        return silence(events, "", 0);
+    }
+
+    /** The same, but the service sends filler that must not extend the timeout. */
+    private static Wait silence(int events, String filler, int eventsPerFiller) {
+        return (clock, service) -> {
+            await().until(() -> service.asked.size() == 1);
+            clock.awaitBlocked(events);
+            Duration quarter = SILENCE.dividedBy(4);
+            for (int sent = 1; sent < 4; sent++) {
+                clock.time().advance(quarter);
+                service.send(filler);
+                clock.awaitBlocked(events + sent * eventsPerFiller);
+            }
+            clock.expire(quarter);
+        };
+    }
 
     static Stream<Arguments> faultsBeforeText() {
         String limit = "{\"error\":{\"message\":\"slow down\",\"code\":\"rate_limit_exceeded\"}}";
@@ -71,9 +107,12 @@ class FaultTest {
                 fault("hangs up", FakeService.Exchange::hangUp, FailureKind.NETWORK, 2),
                 fault("hangs up after headers", x -> x.stream().hangUp(), FailureKind.NETWORK, 2),
                 fault("ends at once", x -> x.stream(), FailureKind.NETWORK, 2),
-                fault("stalls before headers", FakeService.Exchange::stall, FailureKind.TIMEOUT, 1),
-                fault("stalls before text", x -> x.stream().stall(), FailureKind.TIMEOUT, 1),
-                fault("sends only keep-alives", FaultTest::pingForever, FailureKind.TIMEOUT, 1),
+                timeout("stalls before headers", FakeService.Exchange::stall, silence(0)),
+                timeout("stalls before text", x -> x.stream().stall(), silence(1)),
+                timeout(
+                        "sends only keep-alives",
+                        x -> x.stream().stall(),
+                        silence(1, ": ping\n\n", 1)),
                 fault(
                         "sends garbage",
                         x -> x.stream().send("data: {\"choices\":[\n\n"),
@@ -92,7 +131,7 @@ class FaultTest {
                 fault("sends an endless line", x -> x.stream().send(big), FailureKind.BROKEN, 1),
                 fault(
                         "redirects",
-                        FakeService.refusing(302, "", "location: http://127.0.0.1:9/v1"),
+                        FakeService.refusing(302, "", "location: /v2"),
                         FailureKind.BROKEN,
                         1),
                 fault(
@@ -106,46 +145,50 @@ class FaultTest {
     }
 
     private static Arguments fault(String what, Script script, FailureKind kind, int times) {
-        return Arguments.of(what, script, kind, times);
+        return Arguments.of(what, script, Wait.NONE, kind, times);
     }
 
-    private static void pingForever(FakeService.Exchange x) throws IOException {
-        x.stream();
-        while (x.closed().getCount() > 0) {
-            x.send(": ping\n\n");
-            java.util.concurrent.locks.LockSupport.parkNanos(20_000_000);
-        }
+    private static Arguments timeout(String what, Script script, Wait wait) {
+        return Arguments.of(what, script, wait, FailureKind.TIMEOUT, 1);
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsBeforeText")
-    void theSecondAnswers(String what, Script script, FailureKind kind, int times)
-            throws IOException {
-        long start = System.nanoTime();
+    void theSecondAnswers(String what, Script script, Wait wait, FailureKind kind, int times)
+            throws Exception {
         try (FakeService first = new FakeService(script);
                 FakeService second = new FakeService(FakeService.saying("I", " am", " second."));
-                InferenceClient client = client(QUICK, patience(kind), first, second)) {
-            Completion answer = client.complete(QUESTION);
+                InferenceClient client = client(QUICK, first, second)) {
+            Future<Completion> call = start(() -> client.complete(QUESTION));
+            wait.pass(clock, first);
+            Completion answer = result(call);
 
             assertThat(answer.text()).isEqualTo("I am second.");
             assertThat(answer.usage()).isEqualTo(new Completion.Usage(7, 3));
             assertThat(answer.continued()).isFalse();
             assertThat(answer.tried()).hasSize(times);
             assertThat(answer.tried()).allMatch(t -> t.failure().kind() == kind);
-            // One that is given up for its silence may not have read the question yet.
-            assertThat(first.asked).hasSizeBetween(kind == FailureKind.TIMEOUT ? 0 : times, times);
-            assertThat(Duration.ofNanos(System.nanoTime() - start)).isLessThan(SILENCE.plus(BUSY));
+            assertThat(first.asked).hasSize(times);
+            if (times == 1) {
+                assertThat(clock.elapsed())
+                        .isEqualTo(kind == FailureKind.TIMEOUT ? SILENCE : Duration.ZERO);
+            } else {
+                // One backoff, with a jitter of a half.
+                Duration half = BACKOFF.dividedBy(2);
+                assertThat(clock.elapsed()).isBetween(half, BACKOFF.plus(half));
+            }
         }
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsBeforeText")
-    void aloneItFailsAsWhatItIs(String what, Script script, FailureKind kind, int times)
-            throws IOException {
+    void aloneItFailsAsWhatItIs(String what, Script script, Wait wait, FailureKind kind, int times)
+            throws Exception {
         try (FakeService only = new FakeService(script);
-                InferenceClient client = client(Policy.ONCE, patience(kind), only)) {
-            InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
+                InferenceClient client = client(Policy.ONCE, only)) {
+            Future<InferenceException> call = failing(() -> client.complete(QUESTION));
+            wait.pass(clock, only);
+            InferenceException failure = result(call);
             assertThat(failure.failureKind()).isEqualTo(kind);
             assertThat(failure).message().contains("service-0").doesNotContain("\n");
             assertThat(only.asked).hasSize(1);
@@ -154,15 +197,8 @@ class FaultTest {
 
     @Test
     void nobodyListens() throws IOException {
-        String nowhere;
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            nowhere = "http://127.0.0.1:" + socket.getLocalPort();
-        }
-        try (InferenceClient client =
-                InferenceClient.builder()
-                        .providers(OpenAiProvider.at(nowhere).build())
-                        .policy(QUICK)
-                        .build()) {
+        try (ClosedPort closed = new ClosedPort();
+                InferenceClient client = clock.client(QUICK, service(closed.url()).build())) {
             InferenceException failure =
                     catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
             assertThat(failure).isInstanceOf(InferenceException.Unreachable.class);
@@ -187,16 +223,49 @@ class FaultTest {
     }
 
     @Test
-    void aLimitThatPassesSoonIsWaitedFor() throws IOException {
-        long start = System.nanoTime();
+    void aLimitThatPassesSoonIsWaitedFor() throws Exception {
+        clock.keepBackoffs();
         try (FakeService only =
                         new FakeService(
                                 FakeService.refusing(429, "{}", "retry-after-ms: 300"),
                                 FakeService.saying("here"));
                 InferenceClient client = client(QUICK, only)) {
-            assertThat(client.complete(QUESTION).text()).isEqualTo("here");
-            assertThat(Duration.ofNanos(System.nanoTime() - start))
-                    .isBetween(Duration.ofMillis(300), Duration.ofMillis(300).plus(BUSY));
+            Future<Completion> call = start(() -> client.complete(QUESTION));
+            clock.awaitBlocked(1);
+            clock.time().advance(Duration.ofMillis(299));
+            clock.awaitBlocked(1);
+            assertThat(only.asked).hasSize(1);
+            clock.time().advance(Duration.ofMillis(1));
+            assertThat(result(call).text()).isEqualTo("here");
+            assertThat(result(call).timings().firstToken())
+                    .as("the retry began at 300 ms")
+                    .isZero();
+        }
+    }
+
+    @Test
+    void cancellingEndsABackoff() throws Exception {
+        clock.keepBackoffs();
+        try (FakeService only =
+                        new FakeService(FakeService.refusing(429, "{}", "retry-after-ms: 300"));
+                InferenceClient client = client(QUICK, only);
+                TokenStream stream = client.stream(QUESTION)) {
+            Future<InferenceException> call = failing(stream::hasNext);
+            clock.awaitBlocked(1);
+            stream.cancel();
+            assertThat(result(call)).isInstanceOf(InferenceException.Cancelled.class);
+        }
+    }
+
+    @Test
+    void listingModelsTimesOut() throws Exception {
+        try (FakeService only = new FakeService(FakeService.Exchange::stall);
+                Provider provider = service(only.url()).build()) {
+            Future<InferenceException> call = failing(provider::modelNames);
+            await().until(() -> only.asked.size() == 1);
+            clock.expire(Duration.ofSeconds(15));
+            assertThat(result(call).failureKind()).isEqualTo(FailureKind.TIMEOUT);
+            await().until(() -> only.hungUp.get() == 1);
         }
     }
 
@@ -210,9 +279,9 @@ class FaultTest {
                         catchThrowableOfType(
                                 InferenceException.class, () -> client.complete(QUESTION));
                 assertThat(failure).isInstanceOf(InferenceException.Overloaded.class);
-                assertThat(failure.retryAfter().orElseThrow())
-                        .isBetween(Duration.ofMinutes(59), Duration.ofHours(1));
+                assertThat(failure.retryAfter()).contains(Duration.ofHours(1));
             }
+            assertThat(clock.elapsed()).isZero();
             assertThat(only.asked).as("a second request does not even ask").hasSize(1);
         }
     }
@@ -239,41 +308,43 @@ class FaultTest {
 
     static Stream<Arguments> faultsInMidStream() {
         return Stream.of(
-                Arguments.of("hangs up", (Script) x -> x.streamOfKnownLength().say("one", " two")),
-                Arguments.of("ends", (Script) x -> x.stream().say("one", " two")),
-                Arguments.of("stalls", (Script) x -> x.stream().say("one", " two").stall()),
-                Arguments.of(
+                midStream("hangs up", x -> x.streamOfKnownLength().say("one", " two"), Wait.NONE),
+                midStream("ends", x -> x.stream().say("one", " two"), Wait.NONE),
+                midStream(
+                        "stalls",
+                        x -> x.stream().say("one", " two").stall(),
+                        silence(EVENTS_OF_TWO_PIECES)),
+                midStream(
                         "drips a line",
-                        (Script)
-                                x -> {
-                                    x.stream().say("one", " two");
-                                    while (x.closed().getCount() > 0) {
-                                        x.send("d");
-                                        java.util.concurrent.locks.LockSupport.parkNanos(
-                                                20_000_000);
-                                    }
-                                }),
-                Arguments.of(
+                        x -> x.stream().say("one", " two").send("d").stall(),
+                        silence(EVENTS_OF_TWO_PIECES, "d", 0)),
+                midStream(
                         "fails",
-                        (Script)
-                                x ->
-                                        x.stream()
-                                                .say("one", " two")
-                                                .send("data: {\"error\":{\"message\":\"x\"}}\n\n")),
-                Arguments.of(
+                        x ->
+                                x.stream()
+                                        .say("one", " two")
+                                        .send("data: {\"error\":{\"message\":\"x\"}}\n\n"),
+                        Wait.NONE),
+                midStream(
                         "sends garbage",
-                        (Script) x -> x.stream().say("one", " two").send("data: {{{\n\n")));
+                        x -> x.stream().say("one", " two").send("data: {{{\n\n"),
+                        Wait.NONE));
+    }
+
+    private static Arguments midStream(String what, Script script, Wait wait) {
+        return Arguments.of(what, script, wait);
     }
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsInMidStream")
-    void aHalfAnswerEndsWithoutConsent(String what, Script script) throws IOException {
+    void aHalfAnswerEndsWithoutConsent(String what, Script script, Wait wait) throws Exception {
         try (FakeService first = new FakeService(script);
                 FakeService second = new FakeService(FakeService.saying("no"));
                 InferenceClient client = client(QUICK, first, second);
                 TokenStream stream = client.stream(QUESTION)) {
-            InferenceException failure =
-                    catchThrowableOfType(InferenceException.class, () -> texts(stream));
+            Future<InferenceException> call = failing(() -> texts(stream));
+            wait.pass(clock, first);
+            InferenceException failure = result(call);
             assertThat(failure.failureKind()).isEqualTo(FailureKind.MID_STREAM);
             assertThat(stream.textSoFar()).isEqualTo("one two");
             assertThat(second.asked).isEmpty();
@@ -282,12 +353,14 @@ class FaultTest {
 
     @ParameterizedTest(name = "{0}")
     @MethodSource("faultsInMidStream")
-    void aHalfAnswerIsContinuedWithConsent(String what, Script script) throws IOException {
+    void aHalfAnswerIsContinuedWithConsent(String what, Script script, Wait wait) throws Exception {
         try (FakeService first = new FakeService(script);
                 FakeService second = new FakeService(FakeService.saying(" three", " four"));
                 InferenceClient client = client(QUICK.allowContinuing(), first, second);
                 TokenStream stream = client.stream(QUESTION)) {
-            assertThat(texts(stream)).containsExactly("one", " two", " three", " four");
+            Future<List<String>> call = start(() -> texts(stream));
+            wait.pass(clock, first);
+            assertThat(result(call)).containsExactly("one", " two", " three", " four");
             Completion answer = stream.completion();
             assertThat(answer.text()).isEqualTo("one two three four");
             assertThat(answer.continued()).isTrue();
@@ -305,12 +378,10 @@ class FaultTest {
         try (FakeService first = new FakeService(x -> x.stream().say("half"));
                 FakeService second = new FakeService(FakeService.saying("no"));
                 InferenceClient client =
-                        InferenceClient.builder()
-                                .providers(
-                                        provider("a", first, UNHURRIED, Continuation.NONE),
-                                        provider("b", second, UNHURRIED, Continuation.NONE))
-                                .policy(QUICK.allowContinuing())
-                                .build()) {
+                        clock.client(
+                                QUICK.allowContinuing(),
+                                provider("a", first, Continuation.NONE),
+                                provider("b", second, Continuation.NONE))) {
             InferenceException failure =
                     catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));
             assertThat(failure).message().contains("b cannot go on with a begun answer");
@@ -350,29 +421,21 @@ class FaultTest {
     }
 
     @Test
-    void aDeadlineHoldsForAllProvidersTogether() throws IOException {
-        GenerationOptions hasty =
-                GenerationOptions.builder().timeout(Duration.ofMillis(600)).build();
-        long start = System.nanoTime();
+    void aDeadlineHoldsForAllProvidersTogether() throws Exception {
+        Duration timeout = Duration.ofMillis(600);
+        GenerationOptions hasty = GenerationOptions.builder().timeout(timeout).build();
         try (FakeService first = new FakeService(FakeService.Exchange::stall);
                 FakeService second = new FakeService(FakeService.Exchange::stall);
-                InferenceClient client = client(QUICK, SILENCE, first, second)) {
-            assertThat(
-                            catchThrowableOfType(
-                                    InferenceException.class,
-                                    () -> client.complete(QUESTION.with(hasty))))
-                    .isInstanceOf(InferenceException.DeadlineExceeded.class);
-            assertThat(Duration.ofNanos(System.nanoTime() - start))
-                    .isBetween(Duration.ofMillis(600), Duration.ofMillis(600).plus(BUSY));
-            await().until(() ->
-                    first.hungUp.get() + second.hungUp.get()
-                            == first.asked.size() + second.asked.size());
-        }
-    }
+                InferenceClient client = client(QUICK, first, second)) {
+            Future<InferenceException> call = failing(() -> client.complete(QUESTION.with(hasty)));
+            silence(0).pass(clock, first);
+            await().until(() -> second.asked.size() == 1);
+            clock.awaitBlocked(0);
+            clock.expire(timeout.minus(SILENCE));
 
-    /** Where silence is the fault, it is noticed soon; elsewhere the machine may be busy. */
-    private static Duration patience(FailureKind kind) {
-        return kind == FailureKind.TIMEOUT ? SILENCE : UNHURRIED;
+            assertThat(result(call)).isInstanceOf(InferenceException.DeadlineExceeded.class);
+            await().until(() -> first.hungUp.get() + second.hungUp.get() == 2);
+        }
     }
 
     private static List<String> texts(TokenStream stream) {
@@ -384,29 +447,27 @@ class FaultTest {
         return texts;
     }
 
-    private static InferenceClient client(Policy policy, FakeService... services) {
-        return client(policy, UNHURRIED, services);
-    }
-
-    /** Only the first provider may be one of which silence is expected. */
-    private static InferenceClient client(
-            Policy policy, Duration patienceWithFirst, FakeService... services) {
+    private InferenceClient client(Policy policy, FakeService... services) {
         Provider[] providers = new Provider[services.length];
         for (int i = 0; i < services.length; i++) {
-            Duration first = i == 0 ? patienceWithFirst : UNHURRIED;
-            providers[i] = provider("service-" + i, services[i], first, Continuation.LAST_MESSAGE);
+            providers[i] = provider("service-" + i, services[i], Continuation.LAST_MESSAGE);
         }
-        return InferenceClient.builder().providers(providers).policy(policy).build();
+        return clock.client(policy, providers);
     }
 
-    private static Provider provider(
-            String name, FakeService service, Duration first, Continuation continuation) {
+    /** The connect timeout is the HTTP client's, and runs on real time. */
+    private OpenAiProvider service(String url) {
+        return OpenAiProvider.at(url)
+                .time(clock.time())
+                .patience(new Patience(TestDefaults.HANG, SILENCE, SILENCE));
+    }
+
+    private Provider provider(String name, FakeService service, Continuation continuation) {
         var provider =
-                OpenAiProvider.at(service.url())
+                service(service.url())
                         .name(name)
                         .key("secret")
                         .features(Feature.CHAT, Feature.PROMPT)
-                        .patience(new Patience(SLACK, first, SILENCE))
                         .continuation(continuation);
         // The second context must be longer than the first for one that is too short.
         return name.equals("service-1")

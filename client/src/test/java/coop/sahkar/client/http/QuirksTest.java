@@ -1,5 +1,6 @@
 package coop.sahkar.client.http;
 
+import static coop.sahkar.testing.TestDefaults.TIME;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.client.ChatMessage;
@@ -58,8 +59,9 @@ class QuirksTest {
         String[] options = {"temperature", "top_p", "top_k", "stop", "seed", "penalty"};
         try (FakeService openAi = new FakeService(refusing(FakeService.saying("hi"), options));
                 FakeService anthropic = new FakeService(refusing(claude("end_turn"), options));
-                InferenceClient first = client(OpenAiProvider.at(openAi.url()).build());
-                InferenceClient second = client(AnthropicProvider.at(anthropic.url()).build())) {
+                InferenceClient first = client(OpenAiProvider.at(openAi.url()).time(TIME).build());
+                InferenceClient second =
+                        client(AnthropicProvider.at(anthropic.url()).time(TIME).build())) {
             assertThat(first.complete(QUESTION).text()).isEqualTo("hi");
             assertThat(second.complete(QUESTION).text()).isEqualTo("hi");
         }
@@ -68,7 +70,8 @@ class QuirksTest {
     @Test
     void anthropicGetsTemperatureOrTopP() throws IOException {
         try (FakeService service = new FakeService(claude("end_turn"));
-                InferenceClient client = client(AnthropicProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(AnthropicProvider.at(service.url()).time(TIME).build())) {
             GenerationOptions.Builder both = GenerationOptions.builder().topP(0.5);
             client.complete(QUESTION.with(both.build()));
             client.complete(QUESTION.with(both.temperature(0).build()));
@@ -88,9 +91,9 @@ class QuirksTest {
                 FakeService third = new FakeService(FakeService.saying("third"));
                 InferenceClient client =
                         client(
-                                OpenAiProvider.at(first.url()).name("1").build(),
-                                AnthropicProvider.at(second.url()).name("2").build(),
-                                OpenAiProvider.at(third.url()).name("3").build())) {
+                                OpenAiProvider.at(first.url()).time(TIME).name("1").build(),
+                                AnthropicProvider.at(second.url()).time(TIME).name("2").build(),
+                                OpenAiProvider.at(third.url()).time(TIME).name("3").build())) {
             // The second says something before its end, which must not count either.
             Completion answer = client.complete(QUESTION.with(GenerationOptions.DEFAULT));
             assertThat(answer.text()).isEqualTo("third");
@@ -102,7 +105,8 @@ class QuirksTest {
     @ValueSource(strings = {"STOP", "eos_token", "COMPLETE", "end_turn"})
     void anEndInOtherWordsIsOne(String reason) throws IOException {
         try (FakeService service = new FakeService(x -> x.stream().say("hi").endFor(reason));
-                InferenceClient client = client(OpenAiProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             assertThat(client.complete(QUESTION).finishReason()).isEqualTo(FinishReason.STOP);
         }
     }
@@ -114,7 +118,8 @@ class QuirksTest {
                         + "{\"type\":\"text\",\"text\":\"hi\"}]";
         Script script = x -> x.stream().send(delta("{\"content\":" + parts + "}")).endFor("stop");
         try (FakeService service = new FakeService(script);
-                InferenceClient client = client(OpenAiProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             assertThat(client.complete(QUESTION).text()).isEqualTo("hi");
         }
     }
@@ -145,7 +150,8 @@ class QuirksTest {
                     x.endFor("stop");
                 };
         try (FakeService service = new FakeService(script);
-                InferenceClient client = client(OpenAiProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             Completion answer = client.complete(QUESTION);
             assertThat(answer.finishReason()).isEqualTo(FinishReason.TOOL_CALLS);
             assertThat(answer.toolCalls())
@@ -206,7 +212,8 @@ class QuirksTest {
         try (FakeService service = new FakeService(FakeService.saying("hi"));
                 FakeService claude = new FakeService(claude("end_turn"));
                 InferenceClient client = client(tools(service, "any", 0));
-                InferenceClient anthropic = client(AnthropicProvider.at(claude.url()).build())) {
+                InferenceClient anthropic =
+                        client(AnthropicProvider.at(claude.url()).time(TIME).build())) {
             client.complete(behind(called, "gemini-3-flash"));
             client.complete(behind(called, "deepseek-chat"));
             anthropic.complete(behind(called, "claude"));
@@ -232,6 +239,7 @@ class QuirksTest {
 
     private static Provider tools(FakeService service, String name, int requestsPerDay) {
         return OpenAiProvider.at(service.url())
+                .time(TIME)
                 .name(name)
                 .features(Feature.CHAT, Feature.TOOLS)
                 .allowance(coop.sahkar.client.provider.Allowance.requests(0, requestsPerDay))
@@ -252,7 +260,8 @@ class QuirksTest {
                         ChatMessage.user("Well?"),
                         ChatMessage.assistant(""));
         try (FakeService service = new FakeService(claude("end_turn"));
-                InferenceClient client = client(AnthropicProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(AnthropicProvider.at(service.url()).time(TIME).build())) {
             client.complete(InferenceRequest.chat("m", said));
             List<Json> turns = body(service, 0).get("messages").elements();
             assertThat(turns)
@@ -270,6 +279,7 @@ class QuirksTest {
 
     private static InferenceClient client(Provider... providers) {
         return InferenceClient.builder()
+                .time(TIME)
                 .providers(providers)
                 .policy(Policy.FALLBACK.retries(0))
                 .build();

@@ -1,5 +1,6 @@
 package coop.sahkar.client.http;
 
+import static coop.sahkar.testing.TestDefaults.TIME;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
@@ -166,9 +167,11 @@ class RefusalsTest {
         coop.sahkar.client.provider.Provider[] providers =
                 new coop.sahkar.client.provider.Provider[services.length];
         for (int i = 0; i < services.length; i++) {
-            providers[i] = OpenAiProvider.at(services[i].url()).name("service-" + i).build();
+            providers[i] =
+                    OpenAiProvider.at(services[i].url()).time(TIME).name("service-" + i).build();
         }
         return InferenceClient.builder()
+                .time(TIME)
                 .providers(providers)
                 .policy(Policy.FALLBACK.retries(0))
                 .build();

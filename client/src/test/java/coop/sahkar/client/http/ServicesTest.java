@@ -1,5 +1,6 @@
 package coop.sahkar.client.http;
 
+import static coop.sahkar.testing.TestDefaults.TIME;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -20,6 +21,7 @@ import coop.sahkar.client.http.FakeService.Script;
 import coop.sahkar.client.provider.Allowance;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Provider;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -42,6 +44,7 @@ class ServicesTest {
                 InferenceClient client =
                         client(
                                 OpenAiProvider.at(service.url())
+                                        .time(TIME)
                                         .key("secret")
                                         .header("x-extra", "1")
                                         .lengthName("max_completion_tokens")
@@ -105,7 +108,8 @@ class ServicesTest {
         InferenceRequest request =
                 QUESTION.with(GenerationOptions.builder().topK(5).minP(0.1).build());
         try (FakeService service = new FakeService(FakeService.saying("x"));
-                InferenceClient client = client(OpenAiProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             assertThatThrownBy(() -> client.complete(request))
                     .isInstanceOf(InferenceException.InvalidRequest.class)
                     .hasMessageContaining("does not take min_p, top_k");
@@ -127,7 +131,8 @@ class ServicesTest {
                                 .send(
                                         "data: {\"choices\":[{\"delta\":{},\"finish_reason\":\"tool_calls\"}]}\n\n");
         try (FakeService service = new FakeService(script);
-                InferenceClient client = client(OpenAiProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             Completion answer = client.complete(QUESTION);
             assertThat(answer.finishReason()).isEqualTo(FinishReason.TOOL_CALLS);
             assertThat(answer.toolCalls()).containsExactly(new ToolCall("a", "f", "{\"x\":1}"));
@@ -145,7 +150,8 @@ class ServicesTest {
                 "{\"id\":\"c\",\"model\":\"m2\",\"choices\":[{\"message\":{\"content\":\"all\"},\"finish_reason\":\"length\"}],\"usage\":{\"prompt_tokens\":3,\"completion_tokens\":4}}";
         try (FakeService service =
                         new FakeService(x -> x.head(200, "application/json").send(body));
-                InferenceClient client = client(OpenAiProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             Completion answer = client.complete(QUESTION);
             assertThat(answer.text()).isEqualTo("all");
             assertThat(answer.finishReason()).isEqualTo(FinishReason.LENGTH);
@@ -193,7 +199,11 @@ class ServicesTest {
                         .with(List.of(new Tool("f", "does", "{\"type\":\"object\"}")));
         try (FakeService service = new FakeService(script);
                 InferenceClient client =
-                        client(AnthropicProvider.at(service.url()).key("secret").build())) {
+                        client(
+                                AnthropicProvider.at(service.url())
+                                        .time(TIME)
+                                        .key("secret")
+                                        .build())) {
             Completion answer = client.complete(request);
             assertThat(answer.text()).isEqualTo("Hello");
             assertThat(answer.usage()).isEqualTo(new Completion.Usage(11, 5));
@@ -220,7 +230,8 @@ class ServicesTest {
                                 .send(
                                         "event: error\ndata: {\"type\":\"error\",\"error\":{\"type\":\"overloaded_error\",\"message\":\"Overloaded\"}}\n\n");
         try (FakeService service = new FakeService(script);
-                InferenceClient client = client(AnthropicProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(AnthropicProvider.at(service.url()).time(TIME).build())) {
             assertThatThrownBy(() ->
                             client.under(coop.sahkar.client.routing.Policy.ONCE).complete(QUESTION))
                     .isInstanceOf(InferenceException.Overloaded.class);
@@ -235,7 +246,7 @@ class ServicesTest {
                                         x.head(200, "application/json")
                                                 .send("{\"data\":[{\"id\":\"a\"},{\"id\":\"b\"}]}"),
                                 FakeService.refusing(401, "{\"error\":{\"message\":\"no\"}}"));
-                Provider provider = OpenAiProvider.at(service.url()).build()) {
+                Provider provider = OpenAiProvider.at(service.url()).time(TIME).build()) {
             assertThat(provider.modelNames()).containsExactly("a", "b");
             assertThatThrownBy(provider::modelNames)
                     .isInstanceOf(InferenceException.Unauthorized.class);
@@ -249,10 +260,14 @@ class ServicesTest {
                 InferenceClient client =
                         client(
                                 OpenAiProvider.at(first.url())
+                                        .time(TIME)
                                         .name("first")
                                         .allowance(Allowance.requests(2, 0))
                                         .build(),
-                                OpenAiProvider.at(second.url()).name("second").build())) {
+                                OpenAiProvider.at(second.url())
+                                        .time(TIME)
+                                        .name("second")
+                                        .build())) {
             List<String> texts = new ArrayList<>();
             for (int i = 0; i < 4; i++) {
                 texts.add(client.complete(QUESTION).text());
@@ -283,9 +298,13 @@ class ServicesTest {
                 FakeService second = new FakeService(FakeService.saying("x"));
                 InferenceClient client =
                         InferenceClient.builder()
+                                .time(TIME)
                                 .providers(
-                                        OpenAiProvider.at(first.url()).name("a").build(),
-                                        OpenAiProvider.at(second.url()).name("b").build())
+                                        OpenAiProvider.at(first.url()).time(TIME).name("a").build(),
+                                        OpenAiProvider.at(second.url())
+                                                .time(TIME)
+                                                .name("b")
+                                                .build())
                                 .listener(listener)
                                 .build()) {
             client.complete(QUESTION);
@@ -296,7 +315,8 @@ class ServicesTest {
     @Test
     void aPublisherGivesNoMoreThanIsRequested() throws Exception {
         try (FakeService service = new FakeService(FakeService.saying("a", "b", "c"));
-                InferenceClient client = client(OpenAiProvider.at(service.url()).build())) {
+                InferenceClient client =
+                        client(OpenAiProvider.at(service.url()).time(TIME).build())) {
             AnswerPublisher answer = client.publish(QUESTION);
             Slow subscriber = new Slow();
             answer.subscribe(subscriber);
@@ -304,7 +324,7 @@ class ServicesTest {
             subscriber.subscription().request(2);
             assertThat(subscriber.pieces.take()).isEqualTo("b");
             assertThat(subscriber.pieces.take()).isEqualTo("c");
-            subscriber.done.get(5, TimeUnit.MINUTES);
+            subscriber.done.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
             assertThat(answer.completion().toCompletableFuture().get().text()).isEqualTo("abc");
         }
     }
@@ -343,6 +363,6 @@ class ServicesTest {
     }
 
     private static InferenceClient client(Provider... providers) {
-        return InferenceClient.builder().providers(providers).build();
+        return InferenceClient.builder().time(TIME).providers(providers).build();
     }
 }
