@@ -3,6 +3,7 @@ package coop.sahkar.worker.chattemplate;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -94,6 +95,7 @@ final class TemplateTest {
      * templates.json}, {@code conversations.json}, {@code expected.json} and the templates.
      */
     @TestFactory
+    @SystemStage
     @EnabledIfSystemProperty(
             named = "sahkar.test.chatTemplates",
             matches = ".+",

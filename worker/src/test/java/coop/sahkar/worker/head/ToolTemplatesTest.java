@@ -6,6 +6,7 @@ import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.CallSyntax;
 import coop.sahkar.proto.CalledFunctions;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.engine.Vocabulary;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -49,6 +50,7 @@ final class ToolTemplatesTest {
     private static final Vocabulary BYTES = new ByteVocabulary();
 
     @TestFactory
+    @SystemStage
     @EnabledIfSystemProperty(
             named = "sahkar.test.chatTemplates",
             matches = ".+",

@@ -4,6 +4,8 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.proto.LlamaRelease;
+import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.engine.StageException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -21,6 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
 class BundledReleaseTest {
     private static final Pattern RELEASE = Pattern.compile("\"release\":\"([^\"]*)\"");
@@ -52,14 +55,39 @@ class BundledReleaseTest {
         assertThat(LlamaLibrary.bundled(home, TestModels.CACHE).release()).isEqualTo("b4916");
     }
 
-    /** Those of other systems cannot be run here; but what they lack can be seen. */
+    /** Without a current release, the first stage does not generate the tests that need one. */
     @Test
-    void everyReleaseThatComesAlongIsKnownAndHasWhatIsCalled() throws IOException, StageException {
-        List<Path> releases = releases();
-        assumeTrue(!releases.isEmpty(), "the build has fetched no llama.cpp");
-        Set<String> called = called();
+    @SystemStage
+    void theBuildHasFetchedACurrentRelease() {
+        assumeTrue(
+                ownRelease().findAny().isPresent(),
+                "llama.cpp v0.5 and later: the build has fetched no release for this system (it needs npm)");
+        assertThat(TestModels.currentLibraries()).hasSize(1);
+    }
+
+    static Stream<Path> ownRelease() {
+        return Stream.of(TestModels.NATIVES.resolve(BundledRelease.here()).toAbsolutePath())
+                .filter(Files::isDirectory);
+    }
+
+    @Test
+    void aFetchedReleaseIsTested() {
+        assertThat(TestModels.currentLibraries())
+                .hasSizeGreaterThanOrEqualTo((int) ownRelease().count())
+                .noneMatch(library -> library.release().equals(LlamaRelease.B4916.title()));
+    }
+
+    /**
+     * Releases for other systems cannot run here, but missing symbols show. This is one case for
+     * all of them, so that the number of tests does not depend on {@code sahkar.natives}.
+     */
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("ownRelease")
+    void everyReleaseThatComesAlongIsKnownAndHasWhatIsCalled(Path own)
+            throws IOException, StageException {
+        Set<String> called = called(own);
         assertThat(called).contains("llama_decode", "llama_memory_seq_rm", "ggml_get_name");
-        for (Path release : releases) {
+        for (Path release : releases()) {
             assertThat(release.resolve("LICENSE")).isNotEmptyFile();
             Matcher version = RELEASE.matcher(metadata(release));
             assertThat(version.find()).isTrue();
@@ -72,9 +100,6 @@ class BundledReleaseTest {
     }
 
     private static List<Path> releases() throws IOException {
-        if (!Files.isDirectory(TestModels.NATIVES)) {
-            return List.of();
-        }
         try (Stream<Path> folders = Files.list(TestModels.NATIVES)) {
             return folders.toList();
         }
@@ -97,9 +122,7 @@ class BundledReleaseTest {
     }
 
     /** The functions that are looked up in a release with a version. */
-    private static Set<String> called() throws StageException {
-        Path own = TestModels.NATIVES.resolve(BundledRelease.here()).toAbsolutePath();
-        assumeTrue(Files.isDirectory(own), "none of them runs here");
+    private static Set<String> called(Path own) throws StageException {
         Set<String> names = new TreeSet<>();
         try (Arena arena = Arena.ofShared()) {
             List<SymbolLookup> parts = new ArrayList<>();

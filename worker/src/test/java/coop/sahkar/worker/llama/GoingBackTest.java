@@ -3,9 +3,7 @@ package coop.sahkar.worker.llama;
 import static coop.sahkar.worker.llama.TestModels.feed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
-import static org.assertj.core.api.Assumptions.assumeThat;
 
-import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.worker.engine.ParkedKv;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
@@ -20,12 +18,12 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
 import java.util.Random;
-import org.junit.jupiter.api.BeforeEach;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Order;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * What drafts, repairs and cached chats ask of a stage: sequences go back, share a beginning, leave
@@ -42,17 +40,19 @@ class GoingBackTest {
 
     @TempDir private Path folder;
 
-    @BeforeEach
-    void wantsACurrentRelease() {
-        assumeThat(TestModels.usual().release()).isNotEqualTo(LlamaRelease.B4916.title());
+    static Stream<Arguments> architectures() {
+        return TestModels.currentLibraries()
+                .flatMap(library ->
+                        Stream.of(Architecture.values()).map(one -> Arguments.of(library, one)));
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void sequencesHoldWhatTheySayTheyHold(Architecture architecture) throws Exception {
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("architectures")
+    void sequencesHoldWhatTheySayTheyHold(LlamaLibrary library, Architecture architecture)
+            throws Exception {
         Random random = new Random(architecture.id().hashCode());
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = load(architecture);
+                LlamaModel model = load(library, architecture);
                 LlamaStage stage = open(model)) {
             Rows rows = new Rows(arena, MOST, model.width());
             float[] right = feed(stage, rows, 0, 0, MOST);
@@ -81,10 +81,11 @@ class GoingBackTest {
         }
     }
 
-    @Test
-    void windowsFromElsewhereAreTakenOnlyIfAllAreThere() throws Exception {
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
+    void windowsFromElsewhereAreTakenOnlyIfAllAreThere(LlamaLibrary library) throws Exception {
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = load(Architecture.GPT_OSS);
+                LlamaModel model = load(library, Architecture.GPT_OSS);
                 LlamaStage stage = open(model)) {
             feed(stage, new Rows(arena, MOST, model.width()), 0, 0, 40);
             try (ParkedKv kv = Objects.requireNonNull(stage.park(0, Long.MAX_VALUE))) {
@@ -120,10 +121,11 @@ class GoingBackTest {
         return stage.truncate(sequence, wanted);
     }
 
-    private LlamaModel load(Architecture architecture) throws IOException, StageException {
+    private LlamaModel load(LlamaLibrary library, Architecture architecture)
+            throws IOException, StageException {
         Path file = folder.resolve("model.gguf");
         RandomModel.small(architecture, TensorType.F32, 1).write(file, Progress.NONE);
-        return LlamaModel.load(TestModels.usual(), file, 0);
+        return LlamaModel.load(library, file, 0);
     }
 
     private static LlamaStage open(LlamaModel model) throws StageException {

@@ -25,7 +25,6 @@ import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.Rerouting;
 import coop.sahkar.worker.head.TextAssembler;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -68,7 +67,7 @@ class GoldenRingTest {
             assertThat(engine("w0").start(start(i, ints(prompts.get(i).get("prompt_ids")), sink)))
                     .isTrue();
         }
-        await().atMost(Duration.ofMinutes(2)).until(() -> sinks.stream().allMatch(s -> s.over()));
+        await().until(() -> sinks.stream().allMatch(s -> s.over()));
         for (int i = 0; i < prompts.size(); i++) {
             int[] output = sinks.get(i).tokens.stream().mapToInt(Integer::intValue).toArray();
             assertThat(output).isEqualTo(ints(prompts.get(i).get("output_ids")));

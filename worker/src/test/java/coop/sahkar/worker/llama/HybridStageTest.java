@@ -4,9 +4,7 @@ import static coop.sahkar.worker.llama.TestModels.feed;
 import static coop.sahkar.worker.llama.TestModels.token;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
-import static org.assertj.core.api.Assumptions.assumeThat;
 
-import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
@@ -19,8 +17,9 @@ import java.lang.foreign.ValueLayout;
 import java.nio.file.Path;
 import java.util.Random;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /** A model that keeps a running state beside its KV. */
 class HybridStageTest {
@@ -34,15 +33,16 @@ class HybridStageTest {
 
     @BeforeEach
     void writeModel() throws IOException {
-        assumeThat(TestModels.usual().release()).isNotEqualTo(LlamaRelease.B4916.title());
         file = folder.resolve("model.gguf");
         RandomModel.small(Architecture.QWEN35, TensorType.F32, 1).write(file, Progress.NONE);
     }
 
-    @Test
-    void goesBackToWhereItsLastRowOrChunkBeganAndElseToTheBeginning() throws StageException {
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
+    void goesBackToWhereItsLastRowOrChunkBeganAndElseToTheBeginning(LlamaLibrary library)
+            throws StageException {
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = LlamaModel.load(TestModels.usual(), file, 0);
+                LlamaModel model = LlamaModel.load(library, file, 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
             Rows rows = new Rows(arena, ROWS, stage.shape().width());
             feed(stage, rows, 0, 0, 10);
@@ -69,11 +69,12 @@ class HybridStageTest {
     }
 
     /** What sequences hold after any number of steps is what one alone has of the same tokens. */
-    @Test
-    void sequencesThatGoBackAndForthHoldWhatTheyShould() throws StageException {
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
+    void sequencesThatGoBackAndForthHoldWhatTheyShould(LlamaLibrary library) throws StageException {
         Random random = new Random(7);
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = LlamaModel.load(TestModels.usual(), file, 0);
+                LlamaModel model = LlamaModel.load(library, file, 0);
                 LlamaStage alone = model.openWhole(TestModels.options(MOST, 1, MOST));
                 LlamaStage stage =
                         model.openWhole(TestModels.options(SEQUENCES * MOST, SEQUENCES, ROWS))) {

@@ -3,7 +3,6 @@ package coop.sahkar.worker.llama;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
-import static org.assertj.core.api.Assumptions.assumeThat;
 
 import coop.sahkar.worker.engine.ParkedKv;
 import coop.sahkar.worker.engine.Rows;
@@ -65,16 +64,20 @@ class LlamaStageTest {
         }
     }
 
+    /** Other processors have other kernels, which may round alike for all batch sizes. */
+    static Stream<LlamaLibrary> x86Libraries() {
+        return System.getProperty("os.arch").equals("amd64") ? libraries() : Stream.empty();
+    }
+
     /**
      * Why an answer may turn after a repair: what one stage computed token by token its successor
      * computes in wide batches, whose kernels add up in another order. The same widths give the
      * same bits; others give logits that differ by rounding, which turns an even choice.
      */
-    @ParameterizedTest
-    @MethodSource("libraries")
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("x86Libraries")
     void theWidthOfBatchesRoundsLogitsAndNothingElseDoes(LlamaLibrary library)
             throws StageException {
-        assumeThat(System.getProperty("os.arch")).as("kernels of x86-64").isEqualTo("amd64");
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 1, ROWS))) {

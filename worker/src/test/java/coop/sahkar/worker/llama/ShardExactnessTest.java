@@ -3,7 +3,6 @@ package coop.sahkar.worker.llama;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
-import static org.assertj.core.api.Assumptions.assumeThat;
 
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
@@ -26,6 +25,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeSet;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -35,7 +35,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /**
@@ -50,7 +49,9 @@ class ShardExactnessTest {
     private static final int SEQUENCES = 2;
 
     /** No divisor of how many models there are of a type: the next type is tried with others. */
-    private static final int ONE_OF = Integer.getInteger("sahkar.test.oneOf", 5);
+    private static final int DEFAULT_ONE_OF = 5;
+
+    private static final int ONE_OF = Integer.getInteger("sahkar.test.oneOf", DEFAULT_ONE_OF);
 
     /** Models at the end of the list that are cut in ways of their own: all are tried. */
     private static final int RARE = 3;
@@ -80,12 +81,47 @@ class ShardExactnessTest {
         List<RandomModel> models =
                 Boolean.getBoolean("sahkar.campaign") || !named.getFirst().isEmpty()
                         ? all
-                        : IntStream.range(0, all.size())
-                                .filter(i -> i % ONE_OF == 0 || i >= all.size() - RARE)
-                                .mapToObj(all::get)
-                                .toList();
+                        : sample(all, ONE_OF);
         return TestModels.libraries()
-                .flatMap(library -> models.stream().map(model -> Arguments.of(library, model)));
+                .flatMap(library ->
+                        supported(release(library), models)
+                                .map(model -> Arguments.of(library, model)));
+    }
+
+    private static List<RandomModel> sample(List<RandomModel> all, int oneOf) {
+        return IntStream.range(0, all.size())
+                .filter(i -> i % oneOf == 0 || i >= all.size() - RARE)
+                .mapToObj(all::get)
+                .toList();
+    }
+
+    private static Stream<RandomModel> supported(LlamaRelease release, List<RandomModel> models) {
+        return models.stream()
+                .filter(model -> release.atLeast(model.architecture().oldestRelease()));
+    }
+
+    /** Unsupported cases are not generated, so a wrong filter would lose cases silently. */
+    @Test
+    void theDefaultCasesCoverEveryArchitectureOfEachRelease() {
+        List<RandomModel> models = sample(allModels(), DEFAULT_ONE_OF);
+        assertThat(supported(LlamaRelease.V0_5, models))
+                .containsExactlyElementsOf(models)
+                .extracting(RandomModel::architecture)
+                .containsOnly(Architecture.values());
+        assertThat(supported(LlamaRelease.B4916, models))
+                .extracting(model -> model.architecture().id())
+                .containsOnly(
+                        "llama",
+                        "qwen2",
+                        "qwen2moe",
+                        "phi3",
+                        "gemma3",
+                        "olmo2",
+                        "stablelm",
+                        "starcoder2");
+        assertThat(release(TestModels.old())).isEqualTo(LlamaRelease.B4916);
+        assertThat(TestModels.currentLibraries())
+                .allMatch(library -> release(library) == LlamaRelease.V0_5);
     }
 
     private static List<RandomModel> allModels() {
@@ -118,9 +154,6 @@ class ShardExactnessTest {
     @MethodSource("models")
     void everyChainGivesTheLogitsOfTheWholeModel(LlamaLibrary library, RandomModel random)
             throws Exception {
-        assumeThat(release(library).atLeast(random.architecture().oldestRelease()))
-                .as("llama.cpp %s does not know %s", library.release(), random.architecture())
-                .isTrue();
         Path path = folder.resolve("model.gguf");
         random.write(path, Progress.NONE);
         try (Arena arena = Arena.ofConfined();
@@ -147,11 +180,23 @@ class ShardExactnessTest {
         }
     }
 
+    static Stream<Arguments> largestGemmas() {
+        return TestModels.libraries()
+                .flatMap(library ->
+                        Stream.of(
+                                        Map.entry(Architecture.GEMMA2, 46),
+                                        Map.entry(Architecture.GEMMA3, 62))
+                                .filter(gemma ->
+                                        release(library).atLeast(gemma.getKey().oldestRelease()))
+                                .map(gemma ->
+                                        Arguments.of(library, gemma.getKey(), gemma.getValue())));
+    }
+
     /** Their keys are shorter than the width for each head, as those of the real ones are. */
     @ParameterizedTest
-    @CsvSource({"GEMMA2, 46", "GEMMA3, 62"})
-    void chainsOfTheLargestGemmasGiveThemButForRounding(Architecture architecture, int blocks)
-            throws Exception {
+    @MethodSource("largestGemmas")
+    void chainsOfTheLargestGemmasGiveThemButForRounding(
+            LlamaLibrary library, Architecture architecture, int blocks) throws Exception {
         Path path = folder.resolve("model.gguf");
         RandomModel random =
                 new RandomModel(
@@ -170,24 +215,19 @@ class ShardExactnessTest {
                         true,
                         1);
         random.write(path, Progress.NONE);
-        for (LlamaLibrary library : TestModels.libraries().toList()) {
-            if (!release(library).atLeast(architecture.oldestRelease())) {
-                continue;
-            }
-            try (Arena arena = Arena.ofConfined();
-                    GgufFile file = GgufFile.open(path)) {
-                ModelManifest manifest = ManifestBuilder.build(file, "random", 1, Progress.NONE);
-                try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest);
-                        Chain one = Chain.of(arena, library, cut(file, manifest, 1), manifest);
-                        Chain three = Chain.of(arena, library, cut(file, manifest, 3), manifest)) {
-                    List<float[]> whole = unsharded.run(random.vocabulary(), false);
-                    assertSameBits(one.run(random.vocabulary(), false), whole, 1);
-                    assertThat(three.run(random.vocabulary(), false))
-                            .zipSatisfy(
-                                    whole,
-                                    (got, right) ->
-                                            assertThat(got).containsExactly(right, within(0.05f)));
-                }
+        try (Arena arena = Arena.ofConfined();
+                GgufFile file = GgufFile.open(path)) {
+            ModelManifest manifest = ManifestBuilder.build(file, "random", 1, Progress.NONE);
+            try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest);
+                    Chain one = Chain.of(arena, library, cut(file, manifest, 1), manifest);
+                    Chain three = Chain.of(arena, library, cut(file, manifest, 3), manifest)) {
+                List<float[]> whole = unsharded.run(random.vocabulary(), false);
+                assertSameBits(one.run(random.vocabulary(), false), whole, 1);
+                assertThat(three.run(random.vocabulary(), false))
+                        .zipSatisfy(
+                                whole,
+                                (got, right) ->
+                                        assertThat(got).containsExactly(right, within(0.05f)));
             }
         }
     }
@@ -236,15 +276,15 @@ class ShardExactnessTest {
         }
     }
 
-    @Test
-    void positionsWithoutAnEmbeddingAreRefused() throws Exception {
-        assumeThat(release(TestModels.usual()).atLeast(LlamaRelease.V0_5)).isTrue();
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
+    void positionsWithoutAnEmbeddingAreRefused(LlamaLibrary library) throws Exception {
         Path path = folder.resolve("model.gguf");
         RandomModel random = RandomModel.small(Architecture.GPT2, TensorType.Q8_0, 1);
         random.write(path, Progress.NONE);
         int known = random.context();
         try (Arena arena = Arena.ofConfined();
-                LlamaModel model = LlamaModel.load(TestModels.usual(), path, 0);
+                LlamaModel model = LlamaModel.load(library, path, 0);
                 LlamaStage stage = model.openWhole(TestModels.options(2 * known, 1, known))) {
             Rows rows = new Rows(arena, known, random.width());
             for (int position = 0; position < known; position++) {

@@ -46,6 +46,14 @@ final class TestModels {
         return libraries.stream();
     }
 
+    /**
+     * The loaded release of v0.5 or later: none if the build could not fetch one. {@code
+     * BundledReleaseTest} checks that a fetched release is here.
+     */
+    static Stream<LlamaLibrary> currentLibraries() {
+        return libraries().skip(1);
+    }
+
     private static List<LlamaLibrary> loadAll() {
         try {
             List<LlamaLibrary> all = new ArrayList<>();
@@ -53,8 +61,8 @@ final class TestModels {
             @Nullable Path directory = release();
             if (directory == null) {
                 System.err.println(
-                        "SKIPPED: every test of llama.cpp v0.5 to v1; name the directory of such a"
-                                + " release in the property "
+                        "Testing with llama.cpp b4916 only. To test v0.5 or later, install npm or"
+                                + " name the directory of a release in the property "
                                 + FOLDER);
             } else {
                 all.add(LlamaLibrary.inDirectory(directory));
