@@ -14,6 +14,10 @@
     <properties>
         <!-- For which systems llama.cpp comes along: here, all, none, or names as in src/main/natives/packages. -->
         <sahkar.natives>here</sahkar.natives>
+        <!-- These tests generate and hash gigabytes of weights, and only C2 has intrinsics for SHA-256. The directives keep all other code in C1. -->
+        <test.compiler>-XX:+UnlockDiagnosticVMOptions -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</test.compiler>
+        <!-- Only the system stage and the campaign bind the other-release execution. -->
+        <other-release.phase>none</other-release.phase>
     </properties>
 
     <dependencies>
@@ -59,6 +63,19 @@
         </dependency>
     </dependencies>
     <profiles>
+        <profile>
+            <id>system</id>
+            <properties>
+                <other-release.phase>test</other-release.phase>
+            </properties>
+        </profile>
+        <profile>
+            <id>campaign</id>
+            <properties>
+                <other-release.phase>test</other-release.phase>
+                <test.compiler>-XX:TieredStopAtLevel=4</test.compiler>
+            </properties>
+        </profile>
         <!-- Two releases do not get on in one process: the other one's folder has the bits compared in a process more. -->
         <profile>
             <id>other-release</id>
@@ -75,11 +92,13 @@
                         <executions>
                             <execution>
                                 <id>other-release</id>
-                                <phase>test</phase>
+                                <phase>${other-release.phase}</phase>
                                 <goals>
                                     <goal>test</goal>
                                 </goals>
                                 <configuration>
+                                    <!-- These classes belong to the first stage, which the system stage's tags exclude. -->
+                                    <groups>any() | none()</groups>
                                     <includes>
                                         <include>**/ShardExactnessTest.java</include>
                                         <include>**/LlamaStageTest.java</include>
