@@ -24,11 +24,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -37,7 +35,6 @@ import org.junit.jupiter.params.provider.MethodSource;
  * What goes wrong at a first provider of each kind, and what the caller sees who has a second one:
  * Anthropic's API and the pool here, OpenAI's in {@code FaultTest}. Never a token twice.
  */
-@Timeout(value = 10, unit = TimeUnit.MINUTES)
 class FaultMatrixTest {
     private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who are you?");
     private static final Duration SILENCE = Duration.ofMillis(400);

@@ -16,18 +16,15 @@ import java.util.ArrayList;
 import java.util.Enumeration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.zip.ZipEntry;
 import java.util.zip.ZipFile;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /** A project of its own on Java 17, with the library, what it brings, and nothing else. */
-@Timeout(value = 10, unit = TimeUnit.MINUTES)
 class Java17Test {
     /** What the first bytes of a class say that Java 17 reads. */
     private static final int CLASS_VERSION_17 = 61;

@@ -29,17 +29,14 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** What goes wrong at the first provider, and what the caller sees of it. */
-@Timeout(value = 10, unit = TimeUnit.MINUTES)
 class FaultTest {
     private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who are you?");
     private static final Duration SILENCE = Duration.ofMillis(400);

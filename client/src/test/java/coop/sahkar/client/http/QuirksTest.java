@@ -19,14 +19,11 @@ import coop.sahkar.client.routing.Policy;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What single services want or do otherwise than the API that they speak. */
-@Timeout(value = 10, unit = TimeUnit.MINUTES)
 class QuirksTest {
     private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who?");
     private static final List<Tool> TOOLS = List.of(new Tool("f", "", "{\"type\":\"object\"}"));

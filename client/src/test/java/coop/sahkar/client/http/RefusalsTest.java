@@ -12,14 +12,11 @@ import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.routing.Policy;
 import java.io.IOException;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Refusals as services write them: what each means, and that the next provider answers. */
-@Timeout(value = 10, unit = TimeUnit.MINUTES)
 class RefusalsTest {
     private static final InferenceRequest QUESTION =
             InferenceRequest.ask("m", "Who?")

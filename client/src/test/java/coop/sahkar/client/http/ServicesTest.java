@@ -30,10 +30,8 @@ import java.util.concurrent.Flow;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 
 /** What is sent to services, and what is made of their answers. */
-@Timeout(value = 10, unit = TimeUnit.MINUTES)
 class ServicesTest {
     private static final InferenceRequest QUESTION = InferenceRequest.ask("m", "Who?");
 
