@@ -449,7 +449,7 @@ final class BenchCommand extends Subcommand {
             // First, so that a folder without one is said at once.
             LlamaLibrary library = library(pool);
             Path model = serve(pool, shape);
-            InferenceClient client = lifetime.add(InferenceClient.connect(pool.address()));
+            InferenceClient client = lifetime.add(pool.client());
             return new Bench(plan, library, model, sizes(model), this::step).run(pool, client);
         } catch (DemoException | BenchException | StageException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);

@@ -127,7 +127,7 @@ final class DemoCommand extends Subcommand {
             note(
                     "demo: ready after %.1f s at %s"
                             .formatted((System.nanoTime() - begun) / 1e9, pool.url()));
-            InferenceClient client = lifetime.add(InferenceClient.connect(pool.address()));
+            InferenceClient client = lifetime.add(pool.client());
             if (chaos) {
                 return strike(pool, client, lifetime);
             }

@@ -80,7 +80,7 @@ final class DraftLoad {
         try (Lifetime lifetime = new Lifetime()) {
             DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT));
             pool.serve(Home.launcher(), model, crew, crew.workers(), steps);
-            InferenceClient client = lifetime.add(InferenceClient.connect(pool.address()));
+            InferenceClient client = lifetime.add(pool.client());
             DraftBench bench =
                     new DraftBench(
                             client,

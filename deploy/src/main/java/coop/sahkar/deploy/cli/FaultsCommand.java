@@ -313,7 +313,7 @@ final class FaultsCommand extends Subcommand {
             pool.useRemoteCodecs();
             Path launcher = Home.launcher();
             pool.serve(launcher, model(pool), crew(blow), STAGES, this::step);
-            InferenceClient client = lifetime.add(InferenceClient.connect(pool.address()));
+            InferenceClient client = lifetime.add(pool.client());
             Story story = instead == null || instead.file == null ? Story.REPEATED : Story.TOLD;
             return lifetime.add(
                             new FaultBench(

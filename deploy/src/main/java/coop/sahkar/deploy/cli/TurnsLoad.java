@@ -80,7 +80,7 @@ final class TurnsLoad {
         try (Lifetime lifetime = new Lifetime()) {
             DemoPool pool = lifetime.add(DemoPool.start(policy));
             serving.serve(pool);
-            InferenceClient client = lifetime.add(InferenceClient.connect(pool.address()));
+            InferenceClient client = lifetime.add(pool.client());
             steps.accept("measuring second turns");
             TurnsBench bench = new TurnsBench(client, pool.modelId());
             List<TurnsBench.Turn> all = bench.run(promptTokens, 2 * rounds);

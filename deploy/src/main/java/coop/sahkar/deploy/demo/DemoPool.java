@@ -1,5 +1,6 @@
 package coop.sahkar.deploy.demo;
 
+import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorException;
 import coop.sahkar.coordinator.CoordinatorOptions;
@@ -400,6 +401,14 @@ public final class DemoPool implements AutoCloseable {
 
     private String host() {
         return internet == null ? LOOPBACK : internet.here();
+    }
+
+    /** A new client of this pool, with the pool's timeout factor. */
+    public InferenceClient client() {
+        return InferenceClient.builder()
+                .addresses(List.of(address()))
+                .time(coordinator.time())
+                .build();
     }
 
     /** Where the gateway listens. */

@@ -113,7 +113,6 @@ class BrowserPagesIT extends InBrowser {
 
     @Test
     void membersProposeAChangeAndVote() throws Exception {
-        pool().awaitVotes();
         String key = key("asha", "member");
         key("bela", "member");
         key("chen", "member");

@@ -44,7 +44,10 @@ class ClientProvidersIT extends WithPool {
     void theGatewayAnswersAnOpenAiProviderAsThePoolAnswersItsClient() {
         InferenceRequest question = Questions.brief(pool().model(), "What is a worker?");
         try (InferenceClient http =
-                InferenceClient.builder().providers(gateway("gateway")).build()) {
+                InferenceClient.builder()
+                        .time(TestDefaults.TIME)
+                        .providers(gateway("gateway"))
+                        .build()) {
             Completion overHttp = http.complete(question);
             Completion overGrpc = pool().client().complete(question);
 
@@ -73,7 +76,10 @@ class ClientProvidersIT extends WithPool {
                 """;
         Tool tool = new Tool("look_up", "Looks something up.", schema);
         try (InferenceClient http =
-                InferenceClient.builder().providers(gateway("gateway")).build()) {
+                InferenceClient.builder()
+                        .time(TestDefaults.TIME)
+                        .providers(gateway("gateway"))
+                        .build()) {
             InferenceRequest form = asked.with(new AnswerFormat.JsonSchema("made", schema));
             Completion answer = pool().client().complete(form);
             assertThat(answer.text())
@@ -112,7 +118,10 @@ class ClientProvidersIT extends WithPool {
     @Test
     void anUnknownModelIsOneHereToo() {
         try (InferenceClient client =
-                InferenceClient.builder().providers(gateway("gateway")).build()) {
+                InferenceClient.builder()
+                        .time(TestDefaults.TIME)
+                        .providers(gateway("gateway"))
+                        .build()) {
             assertThatThrownBy(() -> client.complete(InferenceRequest.ask("nobody", "Hello?")))
                     .isInstanceOf(InferenceException.ModelNotFound.class)
                     .hasMessageContaining("nobody");
@@ -124,6 +133,7 @@ class ClientProvidersIT extends WithPool {
         InferenceRequest question = Questions.brief(pool().model(), "What is a worker?");
         try (InferenceClient client =
                 InferenceClient.builder()
+                        .time(TestDefaults.TIME)
                         .providers(PoolProvider.at(nowhere()), gateway("gateway"))
                         .build()) {
             Completion answer = client.complete(question);
@@ -137,7 +147,10 @@ class ClientProvidersIT extends WithPool {
     void cancellingOverHttpFreesTheWorkers() {
         GenerationOptions endless = GenerationOptions.builder().maxTokens(400).build();
         try (InferenceClient client =
-                        InferenceClient.builder().providers(gateway("gateway")).build();
+                        InferenceClient.builder()
+                                .time(TestDefaults.TIME)
+                                .providers(gateway("gateway"))
+                                .build();
                 TokenStream story =
                         client.stream(
                                 InferenceRequest.ask(pool().model(), Questions.STORY)
@@ -221,6 +234,7 @@ class ClientProvidersIT extends WithPool {
     private Provider gateway(String name) {
         return OpenAiProvider.at("http://" + pool().address() + "/v1")
                 .name(name)
+                .time(TestDefaults.TIME)
                 .features(Feature.CHAT, Feature.PROMPT, Feature.TOOLS, Feature.JSON_SCHEMA)
                 .build();
     }

@@ -74,7 +74,7 @@ class EncryptedPoolIT {
     }
 
     private String ran(String... arguments) {
-        return TestPool.answered(() -> Inside.run(environment(""), arguments));
+        return Pool.succeeded(Inside.run(environment(""), arguments));
     }
 
     private Map<String, String> environment(String key) {

@@ -58,7 +58,10 @@ final class InProcessPool extends Pool {
     /** Starts a pool with one coordinator and no workers. */
     static InProcessPool start(Path scratch) {
         ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR).resume();
-        return new InProcessPool(scratch, Member.start(options(scratch, COORDINATOR), time), time);
+        InProcessPool pool =
+                new InProcessPool(scratch, Member.start(options(scratch, COORDINATOR), time), time);
+        pool.awaitFeatures();
+        return pool;
     }
 
     /** The data folder is where {@code sahkar coordinator --data scratch/id} would put it. */

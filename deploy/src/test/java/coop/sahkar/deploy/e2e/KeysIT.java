@@ -9,7 +9,6 @@ import coop.sahkar.client.InferenceRequest;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
-import java.util.List;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
@@ -36,8 +35,7 @@ class KeysIT extends WithPool {
         InferenceRequest request = Questions.tiny(pool().model(), "What is a worker?");
         assertThatThrownBy(() -> pool().client().complete(request))
                 .isInstanceOf(InferenceException.Unauthorized.class);
-        try (InferenceClient asha =
-                InferenceClient.builder().addresses(List.of(pool().address())).key(key).build()) {
+        try (InferenceClient asha = pool().client(key)) {
             assertThat(asha.complete(request).text()).isNotBlank();
         }
         assertThat(pool().run("usage")).contains("asha", "member");

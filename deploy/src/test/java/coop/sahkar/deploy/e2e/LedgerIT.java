@@ -8,7 +8,6 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerPart;
 import java.time.Duration;
-import java.util.List;
 import org.junit.jupiter.api.Test;
 
 /** The tokens of a real completion, from the gateway's meter to the ledger. */
@@ -32,8 +31,7 @@ class LedgerIT extends WithPool {
                         "ledger.answer_price_micros=" + COMPLETION_PRICE);
         String key = pool().createKey("asha");
         Completion completion;
-        try (InferenceClient asha =
-                InferenceClient.builder().addresses(List.of(pool().address())).key(key).build()) {
+        try (InferenceClient asha = pool().client(key)) {
             completion = asha.complete(Questions.brief(pool().model(), "What is a worker?"));
         }
         long perLayer =

@@ -4,8 +4,10 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
-import coop.sahkar.deploy.cli.ExitCode;
+import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.deploy.cli.Inside;
+import coop.sahkar.proto.v1.ClusterGrpc;
+import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.LedgerRequest;
@@ -28,7 +30,6 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Supplier;
 import org.awaitility.core.ConditionTimeoutException;
 import org.junit.jupiter.api.Assertions;
 
@@ -58,7 +59,7 @@ abstract class Pool implements AutoCloseable {
         this.host = host;
         this.port = port;
         this.channel = open(host + ":" + port);
-        this.client = InferenceClient.connect(host + ":" + port);
+        this.client = client(host + ":" + port, "");
     }
 
     /** Publishes a model and waits until it is served. */
@@ -95,11 +96,13 @@ abstract class Pool implements AutoCloseable {
         return run(command.toArray(String[]::new)).strip();
     }
 
-    /** Changes a voting rule, which is refused until the coordinators have enabled votes. */
-    void awaitVotes() {
-        await("votes to be enabled")
+    /** Waits until the log has this release's feature level; before that, some commands fail. */
+    void awaitFeatures() {
+        var cluster = ClusterGrpc.newBlockingStub(channel);
+        await("the current feature level")
                 .until(() ->
-                        asOperator("policy", "set", "votes.approval_percent=50").exitCode() == 0);
+                        cluster.group(GroupRequest.getDefaultInstance()).getLevel()
+                                == FeatureLevel.KNOWN);
     }
 
     /** The current ledger, with its postings. */
@@ -114,14 +117,11 @@ abstract class Pool implements AutoCloseable {
 
     /** Runs a command as the coordinator's operator; what it prints. */
     String run(String... command) {
-        return answered(() -> asOperator(command));
+        return succeeded(asOperator(command));
     }
 
-    /**
-     * What a command says once a coordinator can answer: on a busy machine one may not, at first.
-     */
-    static String answered(Supplier<Inside.Run> command) {
-        Inside.Run run = await().until(command::get, one -> one.exitCode() != ExitCode.UNREACHABLE);
+    /** The output of a command that must have succeeded. */
+    static String succeeded(Inside.Run run) {
         Assertions.assertEquals(0, run.exitCode(), run.err());
         return run.out();
     }
@@ -239,6 +239,19 @@ abstract class Pool implements AutoCloseable {
 
     InferenceClient client() {
         return client;
+    }
+
+    /** A new client with an API key. */
+    InferenceClient client(String key) {
+        return client(address(), key);
+    }
+
+    private static InferenceClient client(String address, String key) {
+        return InferenceClient.builder()
+                .addresses(List.of(address))
+                .key(key)
+                .time(TestDefaults.TIME)
+                .build();
     }
 
     /** The coordinator's gRPC services. */

@@ -61,12 +61,8 @@ class PrivacyIT {
 
     private void asks(TestPool pool, String key) throws Exception {
         assertThat(chat(pool, "none", "").statusCode()).isEqualTo(401);
-        try (InferenceClient stranger = InferenceClient.connect(pool.address());
-                InferenceClient asha =
-                        InferenceClient.builder()
-                                .addresses(List.of(pool.address()))
-                                .key(key)
-                                .build()) {
+        try (InferenceClient stranger = pool.client("");
+                InferenceClient asha = pool.client(key)) {
             InferenceRequest request = Questions.brief(pool.model(), QUESTION);
             assertThatThrownBy(() -> stranger.complete(request))
                     .isInstanceOf(InferenceException.Unauthorized.class);

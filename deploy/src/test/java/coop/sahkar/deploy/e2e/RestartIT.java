@@ -125,7 +125,6 @@ class RestartIT {
     @Order(4)
     void anAdoptedProposalOutlivesAKilledCoordinator() throws Exception {
         String change = "ledger.answer_price_micros=5";
-        pool().awaitVotes();
         List<String> keys = Stream.of("asha", "bela", "chen").map(pool()::createKey).toList();
         pool().run("policy", "set", "votes.members_decide=on");
         String id =

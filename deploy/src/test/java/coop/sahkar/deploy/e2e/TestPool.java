@@ -67,6 +67,7 @@ final class TestPool extends Pool {
         TestPool pool = new TestPool(scratch, host, sahkar);
         try {
             pool.startCoordinator(how);
+            pool.awaitFeatures();
             return pool;
         } catch (RuntimeException | Error e) {
             pool.close();

@@ -18,7 +18,6 @@ class VoteIT extends WithPool {
 
     @Override
     void populate(InProcessPool empty) {
-        empty.awaitVotes();
         asha = empty.createKey("asha");
         bela = empty.createKey("bela");
         chen = empty.createKey("chen");
