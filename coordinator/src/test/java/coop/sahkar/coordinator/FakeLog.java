@@ -27,6 +27,11 @@ public final class FakeLog implements ReplicatedLog {
         propose(new Command.RaiseLevel(FeatureLevel.KNOWN));
     }
 
+    /** Returns to the empty state. */
+    public synchronized void reset() {
+        state = PoolState.EMPTY;
+    }
+
     @Override
     public synchronized Optional<Refusal> propose(Command command) {
         Outcome outcome =

@@ -119,7 +119,11 @@ final class Answering {
         if (request.stream()) {
             StreamedAnswer answer =
                     new StreamedAnswer(
-                            format, request.choices(), format.patience(runner.patience()), headers);
+                            format,
+                            request.choices(),
+                            format.patience(runner.patience()),
+                            headers,
+                            runner.time());
             start(request, caller, passage, answer.runs(), answer::choice);
             return answer.response();
         }

@@ -95,15 +95,16 @@ final class AuditCalls implements Asker {
         ResumePlan plan = new ResumePlan(runner.patience());
         plan.drawn(ticket.ticket());
         Ear ear = new Ear(ticket, request);
-        HeadCall call = new HeadCall(head.workerId(), runner.address(head), ear);
+        HeadCall call = new HeadCall(head.workerId(), runner.address(head), ear, runner.time());
+        long timeoutSeconds = runner.time().stretch(TIMEOUT_SECONDS);
         try {
             call.start(
                     runner.heads().to(call.workerId(), call.endpoint()),
                     HeadRequests.run(
-                            ticket, request, plan, System.currentTimeMillis(), runner.restMillis()),
-                    Deadline.after(TIMEOUT_SECONDS, TimeUnit.SECONDS));
+                            ticket, request, plan, runner.time().unixMillis(), runner.restMillis()),
+                    Deadline.after(timeoutSeconds, TimeUnit.SECONDS));
             call.request();
-            return ear.reply.get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+            return ear.reply.get(timeoutSeconds, TimeUnit.SECONDS);
         } catch (IllegalArgumentException | IllegalStateException | ExecutionException lost) {
             return new Reply.Silence(head.workerId() + " cannot be reached");
         } catch (TimeoutException late) {
@@ -165,8 +166,8 @@ final class AuditCalls implements Asker {
             }
         }
 
-        private static long nowMillis() {
-            return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
+        private long nowMillis() {
+            return runner.time().monotonicMillis();
         }
     }
 }

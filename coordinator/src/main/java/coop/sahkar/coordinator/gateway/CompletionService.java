@@ -23,7 +23,7 @@ final class CompletionService extends JsonService {
 
     CompletionService(Answering answering, StreamShelf shelf, boolean chat) {
         this.shelf = shelf;
-        this.marks = new StreamMarks(answering.runner(), System::currentTimeMillis);
+        this.marks = new StreamMarks(answering.runner(), answering.runner().time()::unixMillis);
         this.answering = answering;
         this.chat = chat;
         GenerationRunner runner = answering.runner();
@@ -53,7 +53,7 @@ final class CompletionService extends JsonService {
                 StreamMark.newBuilder()
                         .setSeed(seed)
                         .setAnswer(random.nextLong())
-                        .setCreatedSeconds(System.currentTimeMillis() / 1_000)
+                        .setCreatedSeconds(answering.runner().time().unixMillis() / 1_000)
                         .build();
         boolean wanted = "true".equals(whole.headers().get(StreamShelf.ASK));
         AnswerNews news =
@@ -130,6 +130,6 @@ final class CompletionService extends JsonService {
                 request.calls(),
                 !request.prompts().others().isEmpty(),
                 news,
-                request.progress());
+                request.progress() ? new PromptProgress(answering.runner().time()) : null);
     }
 }

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.usage.UsageDesk;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -24,6 +25,11 @@ import org.jspecify.annotations.Nullable;
 
 /** The pool as a coordinator of this process sees it. */
 record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements GatewayPool {
+    @Override
+    public Time time() {
+        return coordinator.time();
+    }
+
     @Override
     public RouteDesk routes() {
         return coordinator.routes();

@@ -18,6 +18,7 @@ import coop.sahkar.coordinator.accounts.AccountDesk;
 import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.page.MachineNames;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -172,11 +173,11 @@ public final class Gateway implements AutoCloseable {
         if (tls == null) {
             builder.childChannelPipelineCustomizer(pipeline -> pipeline.addFirst(new NoUpgrade()));
         } else {
-            GatewayTls.encrypt(builder, tls, metrics::refusedPeer);
+            GatewayTls.encrypt(builder, tls, metrics::refusedPeer, pool.time());
         }
         // In the global registry a second gateway of this process would be warned of.
         builder.meterRegistry(new SimpleMeterRegistry());
-        limit(builder);
+        limit(builder, pool.time());
         Turnstile turnstile = new Turnstile(pool);
         Doorkeeper doorkeeper = pool.gate().doorkeeper();
         mountApi(
@@ -228,11 +229,12 @@ public final class Gateway implements AutoCloseable {
         }
     }
 
-    private static void limit(ServerBuilder builder) {
+    private static void limit(ServerBuilder builder, Time time) {
         builder.maxRequestLength(GatewayLimits.MAX_REQUEST_BYTES)
-                .requestTimeoutMillis(GatewayLimits.BODY_MILLIS)
-                .idleTimeoutMillis(GatewayLimits.IDLE_MILLIS)
-                .pingIntervalMillis(GatewayLimits.HTTP2_PING_MILLIS)
+                .requestTimeoutMillis(time.stretch(GatewayLimits.BODY_MILLIS))
+                .idleTimeoutMillis(time.stretch(GatewayLimits.IDLE_MILLIS))
+                // Armeria also uses the interval as the timeout of a ping.
+                .pingIntervalMillis(time.stretch(GatewayLimits.HTTP2_PING_MILLIS))
                 .maxNumConnections(GatewayLimits.MAX_CONNECTIONS)
                 .http1MaxHeaderSize(GatewayLimits.MAX_HEADER_BYTES)
                 .http2MaxHeaderListSize(GatewayLimits.MAX_HEADER_BYTES)

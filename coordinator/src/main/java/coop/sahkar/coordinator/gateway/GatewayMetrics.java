@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import io.micrometer.core.instrument.Counter;
@@ -37,6 +38,7 @@ final class GatewayMetrics {
         1, 4, 16, 64, 256, 1024, 4096, 16_384, 65_536, 262_144
     };
 
+    private final Time time;
     private final PrometheusMeterRegistry registry =
             new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     private final Counter promptTokens =
@@ -75,6 +77,7 @@ final class GatewayMetrics {
     private static final String SAHKAR = "sahkar";
 
     GatewayMetrics(GatewayPool pool, GenerationRunner runner) {
+        this.time = pool.time();
         Gauge.builder("sahkar.generations.running", runner, GenerationRunner::running)
                 .description("Generations running through this coordinator")
                 .register(registry);
@@ -195,7 +198,7 @@ final class GatewayMetrics {
     /** Looks at the clock. */
     private final class Measured extends Onlooker {
         private final String operation;
-        private final long beganNanos = System.nanoTime();
+        private final long beganNanos = time.nanoTime();
         private String model = "";
         private @Nullable Timer perToken;
         private long lastNanos;
@@ -248,7 +251,7 @@ final class GatewayMetrics {
                             model,
                             "error.type",
                             error)
-                    .record(System.nanoTime() - beganNanos, TimeUnit.NANOSECONDS);
+                    .record(time.nanoTime() - beganNanos, TimeUnit.NANOSECONDS);
         }
 
         private Timer timed(String name, String what, Duration[] buckets) {
@@ -259,7 +262,7 @@ final class GatewayMetrics {
             if (count == 0) {
                 return;
             }
-            long now = System.nanoTime();
+            long now = time.nanoTime();
             completionTokens.increment(count);
             if (lastNanos == 0) {
                 firstToken.record(now - beganNanos, TimeUnit.NANOSECONDS);

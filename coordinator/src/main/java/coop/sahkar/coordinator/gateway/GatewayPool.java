@@ -10,6 +10,7 @@ import coop.sahkar.coordinator.state.ModelNames;
 import coop.sahkar.coordinator.usage.UsageDesk;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -26,6 +27,9 @@ import org.jspecify.annotations.Nullable;
  * say more.
  */
 public interface GatewayPool {
+    /** The coordinator's clock and timeout factor. */
+    Time time();
+
     /** Draws routes. */
     RouteDesk routes();
 

@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.util.TlsEngineType;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.identity.MembersService;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerGate;
@@ -41,10 +42,10 @@ final class GatewayTls {
     private GatewayTls() {}
 
     /** Has a server show the coordinator's certificate, and look at those that are shown to it. */
-    static void encrypt(ServerBuilder builder, NodeTls tls, Runnable onRefusal) {
+    static void encrypt(ServerBuilder builder, NodeTls tls, Runnable onRefusal, Time time) {
         HalfOpen halfOpen = new HalfOpen();
         builder.childChannelPipelineCustomizer(
-                pipeline -> pipeline.addLast(new HalfOpenGate(halfOpen, onRefusal)));
+                pipeline -> pipeline.addLast(new HalfOpenGate(halfOpen, onRefusal, time)));
         builder.tls(new OneKey(tls.keyManager()))
                 .tlsEngineType(TlsEngineType.JDK)
                 .tlsCustomizer(context ->

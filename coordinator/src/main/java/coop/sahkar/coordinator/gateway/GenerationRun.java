@@ -227,7 +227,7 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         }
         meter.along(ticket.ticket());
         RouteStage stage = ticket.ticket().head();
-        HeadCall call = new HeadCall(stage.workerId(), runner.address(stage), this);
+        HeadCall call = new HeadCall(stage.workerId(), runner.address(stage), this, runner.time());
         head = call;
         heardMillis = now();
         watching.begun(heardMillis);
@@ -494,7 +494,7 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         }
     }
 
-    private static long now() {
-        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
+    private long now() {
+        return runner.time().monotonicMillis();
     }
 }

@@ -10,6 +10,7 @@ import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.SignedTicket;
 import io.grpc.Deadline;
@@ -18,7 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -32,13 +33,13 @@ final class GenerationRunner implements AutoCloseable {
     private final Patience patience;
     private final ModelFinder models;
     private final HeadChannels heads;
-    private final ScheduledExecutorService timer =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("gateway-timer").factory());
+    private final Time time;
+    private final ScheduledExecutorService timer;
     private final Admission admission;
     private final Conversations conversations = new Conversations(GatewayLimits.MAX_RESTING_CHATS);
     private final Secret chatKey = Secret.draw(new SecureRandom());
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
+    private final CountDownLatch drained = new CountDownLatch(1);
     private volatile boolean closing;
 
     GenerationRunner(GatewayPool pool, Patience patience) {
@@ -48,9 +49,11 @@ final class GenerationRunner implements AutoCloseable {
     GenerationRunner(GatewayPool pool, Patience patience, ModelFinder models) {
         this.models = models;
         this.pool = pool;
-        this.patience = patience;
-        this.heads = new HeadChannels(pool.transport());
-        this.admission = new Admission(pool, timer, GenerationRunner::monotonicMillis);
+        this.time = pool.time();
+        this.timer = time.newScheduler("gateway-timer");
+        this.patience = patience.stretched(time);
+        this.heads = new HeadChannels(pool.transport(), time);
+        this.admission = new Admission(pool, timer, time::monotonicMillis);
     }
 
     /**
@@ -151,6 +154,13 @@ final class GenerationRunner implements AutoCloseable {
     void ended(GenerationRun run) {
         running.remove(run);
         admission.left(run);
+        signalIfDrained();
+    }
+
+    private void signalIfDrained() {
+        if (closing && running.isEmpty()) {
+            drained.countDown();
+        }
     }
 
     /** Where earlier turns of a request rest, and where this one will; null where none may. */
@@ -164,7 +174,7 @@ final class GenerationRunner implements AutoCloseable {
                 Trail.of(chatKey, caller.account(), request),
                 Opening.of(chatKey, caller, request),
                 restMillis,
-                monotonicMillis());
+                time.monotonicMillis());
     }
 
     /** How long workers may keep a finished session for a next turn; 0: not at all. */
@@ -177,8 +187,8 @@ final class GenerationRunner implements AutoCloseable {
         return new GenerationMeter(pool.usage(), account, request);
     }
 
-    private static long monotonicMillis() {
-        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
+    Time time() {
+        return time;
     }
 
     Admission admission() {
@@ -222,11 +232,10 @@ final class GenerationRunner implements AutoCloseable {
     public void close() {
         closing = true;
         admission.close();
-        long end = System.nanoTime() + patience.drainMillis() * 1_000_000L;
+        signalIfDrained();
         try {
-            while (!running.isEmpty() && System.nanoTime() - end < 0) {
-                Thread.sleep(20);
-            }
+            // Real time, so that closing also ends on a paused clock.
+            var _ = drained.await(patience.drainMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
         }

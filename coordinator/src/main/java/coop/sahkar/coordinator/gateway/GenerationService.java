@@ -150,9 +150,16 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     }
 
     /** The caller's deadline, which the server keeps as the request's timeout. */
-    private static @Nullable Deadline deadline(ServiceRequestContext context) {
+    private @Nullable Deadline deadline(ServiceRequestContext context) {
         long millis = context.requestTimeoutMillis();
-        return millis <= 0 ? null : Deadline.after(millis, TimeUnit.MILLISECONDS);
+        Deadline.Ticker ticker =
+                new Deadline.Ticker() {
+                    @Override
+                    public long nanoTime() {
+                        return runner.time().nanoTime();
+                    }
+                };
+        return millis <= 0 ? null : Deadline.after(millis, TimeUnit.MILLISECONDS, ticker);
     }
 
     /** Writes events to one call, and asks for the next when the call has taken the last. */

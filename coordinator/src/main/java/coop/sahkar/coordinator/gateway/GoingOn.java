@@ -29,7 +29,7 @@ final class GoingOn {
                         : null;
         this.askedAtMillis =
                 before == null
-                        ? System.currentTimeMillis()
+                        ? runner.time().unixMillis()
                         : request.getResume().getPoint().getAskedAtMillis();
     }
 

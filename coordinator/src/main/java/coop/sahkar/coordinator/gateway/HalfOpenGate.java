@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
 import io.netty.channel.ChannelHandlerContext;
@@ -17,10 +18,12 @@ import org.jspecify.annotations.Nullable;
 final class HalfOpenGate extends ChannelInboundHandlerAdapter {
     private final HalfOpen halfOpen;
     private final Runnable onRefusal;
+    private final Time time;
 
-    HalfOpenGate(HalfOpen halfOpen, Runnable onRefusal) {
+    HalfOpenGate(HalfOpen halfOpen, Runnable onRefusal, Time time) {
         this.halfOpen = halfOpen;
         this.onRefusal = onRefusal;
+        this.time = time;
     }
 
     @Override
@@ -48,11 +51,18 @@ final class HalfOpenGate extends ChannelInboundHandlerAdapter {
         @Override
         public void handlerAdded(ChannelHandlerContext ctx) {
             limit =
-                    ctx.executor()
+                    time.timer()
                             .schedule(
-                                    () -> refuse(ctx),
-                                    NodeTls.HANDSHAKE_MILLIS,
+                                    () -> ctx.executor().execute(() -> timedOut(ctx)),
+                                    time.stretch(NodeTls.HANDSHAKE_MILLIS),
                                     TimeUnit.MILLISECONDS);
+        }
+
+        private void timedOut(ChannelHandlerContext ctx) {
+            // The handshake may have ended while this task waited for the event loop.
+            if (!done) {
+                refuse(ctx);
+            }
         }
 
         private void refuse(ChannelHandlerContext ctx) {

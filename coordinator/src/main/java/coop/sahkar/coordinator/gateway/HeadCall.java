@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.HeadProbe;
@@ -30,14 +31,16 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
     private final String workerId;
     private final String endpoint;
     private final Receiver receiver;
+    private final Time time;
     private @Nullable HeadLine channel;
     private SignedTicket ticket = SignedTicket.getDefaultInstance();
     private @Nullable ClientCallStreamObserver<RunRequest> stream;
 
-    HeadCall(String workerId, String endpoint, Receiver receiver) {
+    HeadCall(String workerId, String endpoint, Receiver receiver, Time time) {
         this.workerId = workerId;
         this.endpoint = endpoint;
         this.receiver = receiver;
+        this.time = time;
     }
 
     String workerId() {
@@ -63,7 +66,7 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
     /**
      * Asks the head whether it is there.
      *
-     * @param answerMillis how long it has
+     * @param answerMillis the timeout, before the timeout factor is applied
      * @param answer true if it is; called once, on any thread
      */
     void probe(long answerMillis, ScheduledExecutorService timer, Consumer<Boolean> answer) {
@@ -78,11 +81,15 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
                         () -> line.heard() > before,
                         line::whenCaughtUp,
                         then -> {
-                            var _ = timer.schedule(then, answerMillis, TimeUnit.MILLISECONDS);
+                            var _ =
+                                    timer.schedule(
+                                            then,
+                                            time.stretch(answerMillis),
+                                            TimeUnit.MILLISECONDS);
                         },
                         answer);
         HeadGrpc.newStub(line)
-                .withDeadlineAfter(GatewayLimits.PROBE_MILLIS, TimeUnit.MILLISECONDS)
+                .withDeadlineAfter(time.stretch(GatewayLimits.PROBE_MILLIS), TimeUnit.MILLISECONDS)
                 .probe(HeadProbe.getDefaultInstance(), new Presence(inquiry));
         inquiry.asked();
     }
@@ -116,7 +123,8 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
         HeadLine there = channel;
         if (there != null && stream != null) {
             HeadGrpc.newStub(there)
-                    .withDeadlineAfter(GatewayLimits.STOP_MILLIS, TimeUnit.MILLISECONDS)
+                    .withDeadlineAfter(
+                            time.stretch(GatewayLimits.STOP_MILLIS), TimeUnit.MILLISECONDS)
                     .stop(StopRequest.newBuilder().setTicket(ticket).build(), new Heedless());
         }
         abandon(why);

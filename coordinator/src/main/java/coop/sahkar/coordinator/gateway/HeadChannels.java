@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.ManagedChannel;
@@ -19,6 +20,7 @@ final class HeadChannels implements AutoCloseable {
     private final LinkedHashMap<Peer, HeadLine> byPeer = new LinkedHashMap<>(16, 0.75f, true);
     private final HeadLoops loops = new HeadLoops();
     private final Transport transport;
+    private final Time time;
     private boolean closed;
 
     private record Peer(String workerId, String endpoint) {}
@@ -26,8 +28,9 @@ final class HeadChannels implements AutoCloseable {
     /**
      * @param transport how heads are dialled
      */
-    HeadChannels(Transport transport) {
+    HeadChannels(Transport transport, Time time) {
         this.transport = transport;
+        this.time = time;
     }
 
     /**
@@ -90,11 +93,14 @@ final class HeadChannels implements AutoCloseable {
                         loops.carrying(NettyChannelBuilder.forAddress(host, port)),
                         PeerRule.worker(peer.workerId()))
                 .proxyDetector(_ -> null)
-                .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, GatewayLimits.HEAD_CONNECT_MILLIS)
+                .withOption(
+                        ChannelOption.CONNECT_TIMEOUT_MILLIS,
+                        Math.toIntExact(time.stretch(GatewayLimits.HEAD_CONNECT_MILLIS)))
                 .flowControlWindow(GatewayLimits.HEAD_WINDOW_BYTES)
                 .maxInboundMessageSize(GatewayLimits.MAX_EVENT_BYTES)
                 .keepAliveTime(GatewayLimits.HEAD_PING_SECONDS, TimeUnit.SECONDS)
-                .keepAliveTimeout(GatewayLimits.HEAD_PING_TIMEOUT_SECONDS, TimeUnit.SECONDS)
+                .keepAliveTimeout(
+                        time.stretch(GatewayLimits.HEAD_PING_TIMEOUT_SECONDS), TimeUnit.SECONDS)
                 .idleTimeout(GatewayLimits.HEAD_IDLE_SECONDS, TimeUnit.SECONDS)
                 .disableRetry()
                 .build();

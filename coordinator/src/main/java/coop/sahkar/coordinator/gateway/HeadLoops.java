@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.EventLoopGroup;
 import io.grpc.netty.shaded.io.netty.channel.MultiThreadIoEventLoopGroup;
+import io.grpc.netty.shaded.io.netty.channel.SingleThreadEventLoop;
 import io.grpc.netty.shaded.io.netty.channel.epoll.Epoll;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.epoll.EpollSocketChannel;
@@ -10,16 +11,13 @@ import io.grpc.netty.shaded.io.netty.channel.nio.NioIoHandler;
 import io.grpc.netty.shaded.io.netty.channel.socket.nio.NioSocketChannel;
 import io.grpc.netty.shaded.io.netty.util.concurrent.DefaultThreadFactory;
 import io.grpc.netty.shaded.io.netty.util.concurrent.EventExecutor;
+import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** The network's threads of the connections to heads. Thread-safe. */
 final class HeadLoops implements AutoCloseable {
     private static final int THREADS = Math.min(4, Runtime.getRuntime().availableProcessors());
-
-    /** What is due later runs only after sockets were looked at once more. */
-    private static final long LOOK_MILLIS = 1;
 
     private final boolean epoll = Epoll.isAvailable();
     private final EventLoopGroup group =
@@ -45,12 +43,19 @@ final class HeadLoops implements AutoCloseable {
                         then.run();
                     }
                 };
-        for (EventExecutor loop : group) {
-            try {
-                var _ = loop.schedule(passed, LOOK_MILLIS, TimeUnit.MILLISECONDS);
-            } catch (RejectedExecutionException _) {
-                passed.run(); // the gateway closes
-            }
+        for (EventExecutor executor : group) {
+            SingleThreadEventLoop loop = (SingleThreadEventLoop) executor;
+            // A task queued after an iteration runs only after the next poll of the sockets.
+            Runnable afterPoll = () -> submit(loop, passed);
+            submit(loop, () -> submit(loop::executeAfterEventLoopIteration, afterPoll));
+        }
+    }
+
+    private static void submit(Executor executor, Runnable task) {
+        try {
+            executor.execute(task);
+        } catch (RejectedExecutionException _) {
+            task.run(); // the gateway is closing
         }
     }
 

@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpData;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
@@ -37,12 +38,12 @@ final class LlamaFormat implements AnswerFormat {
      * @param fields the request's own: whether a whole answer tells its tokens, too, and which
      *     parts of its end are wanted
      */
-    LlamaFormat(OpenAiRequest asked, Fields fields) {
+    LlamaFormat(OpenAiRequest asked, Fields fields, Time time) {
         this.asked = asked;
         this.tokens = fields.flag("return_tokens");
         this.wanted = wanted(fields.get("response_fields"));
         this.several = asked.choices() > 1;
-        this.progress = asked.progress() ? new PromptProgress() : null;
+        this.progress = asked.progress() ? new PromptProgress(time) : null;
         this.model = asked.generate().getModel();
     }
 

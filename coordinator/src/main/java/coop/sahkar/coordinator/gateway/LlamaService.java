@@ -52,7 +52,7 @@ final class LlamaService extends JsonService {
                             false,
                             RequestIds.of(context),
                             random.nextLong(1, Long.MAX_VALUE));
-            LlamaFormat format = new LlamaFormat(request, fields);
+            LlamaFormat format = new LlamaFormat(request, fields, pool.time());
             return answering.start(request, format, Accounts.of(context));
         } catch (RefusedRequest refused) {
             return OpenAiErrors.response(refused.problem());

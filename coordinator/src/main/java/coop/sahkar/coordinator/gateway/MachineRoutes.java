@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.gateway.DeskService.Asked;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.operator.Publication;
 import coop.sahkar.coordinator.operator.Publications;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -18,10 +19,12 @@ import java.util.Optional;
 final class MachineRoutes implements AutoCloseable {
     private static final int LONGEST_NAME = 1_000;
 
+    private final Time time;
     private final OperatorTools tools;
     private final Publications publications;
 
     MachineRoutes(GatewayPool pool) {
+        this.time = pool.time();
         this.tools = pool.tools();
         this.publications = new Publications(tools, id -> ready(pool, id));
     }
@@ -50,7 +53,7 @@ final class MachineRoutes implements AutoCloseable {
             Map<String, Object> fields = new LinkedHashMap<>();
             fields.put("object", "list");
             fields.put("data", tools.findings());
-            fields.put("now", System.currentTimeMillis() / 1_000);
+            fields.put("now", time.unixMillis() / 1_000);
             return Json.response(200, fields);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

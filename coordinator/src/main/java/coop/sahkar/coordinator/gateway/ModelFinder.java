@@ -56,7 +56,7 @@ final class ModelFinder {
         if (asked.text("model", "").isEmpty()) {
             List<String> all =
                     pool.models().stream()
-                            .filter(model -> !Sunset.over(model))
+                            .filter(model -> !Sunset.over(model, pool.time().unixMillis()))
                             .map(this::shortId)
                             .toList();
             if (all.size() != 1) {

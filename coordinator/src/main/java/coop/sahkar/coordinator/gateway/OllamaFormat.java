@@ -7,12 +7,12 @@ import coop.sahkar.proto.CallReader;
 import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.CalledFunctions;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.Started;
 import java.nio.charset.StandardCharsets;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -23,7 +23,8 @@ final class OllamaFormat implements AnswerFormat {
     private static final MediaType LINES = MediaType.parse("application/x-ndjson");
     private static final long NANOS_PER_MICRO = 1_000;
 
-    private final long beganNanos = System.nanoTime();
+    private final Time time;
+    private final long beganNanos;
     private final boolean chat;
     private final String model;
     private final @Nullable CallRules rules;
@@ -35,7 +36,9 @@ final class OllamaFormat implements AnswerFormat {
      * @param model the model's name
      * @param rules what is taken for a call of a function; null if nothing is
      */
-    OllamaFormat(boolean chat, String model, @Nullable CallRules rules) {
+    OllamaFormat(boolean chat, String model, @Nullable CallRules rules, Time time) {
+        this.time = time;
+        this.beganNanos = time.nanoTime();
         this.chat = chat;
         this.model = model;
         this.rules = rules;
@@ -158,7 +161,7 @@ final class OllamaFormat implements AnswerFormat {
     private ObjectNode line(String text) {
         ObjectNode json = Json.object();
         json.put("model", model);
-        json.put("created_at", Instant.now().toString());
+        json.put("created_at", time.now().toString());
         if (chat) {
             json.putObject("message").put("role", "assistant").put("content", text);
         } else {
@@ -172,7 +175,7 @@ final class OllamaFormat implements AnswerFormat {
         boolean length = finished.getReason() == FinishReason.FINISH_REASON_LENGTH;
         json.put("done", true);
         json.put("done_reason", length ? "length" : "stop");
-        json.put("total_duration", System.nanoTime() - beganNanos);
+        json.put("total_duration", time.nanoTime() - beganNanos);
         json.put("load_duration", 0);
         json.put("prompt_eval_count", finished.getPromptTokens());
         json.put("prompt_eval_duration", finished.getFirstTokenMicros() * NANOS_PER_MICRO);

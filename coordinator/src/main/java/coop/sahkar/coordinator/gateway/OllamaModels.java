@@ -36,7 +36,7 @@ final class OllamaModels {
         ArrayNode models = json.putArray("models");
         for (ModelStatus model : served(pool)) {
             ObjectNode one = described(model);
-            one.put("expires_at", Instant.now().plus(SERVED_ON).toString());
+            one.put("expires_at", pool.time().now().plus(SERVED_ON).toString());
             one.put("size_vram", 0);
             one.put("context_length", model.getContextLength());
             models.add(one);
@@ -46,7 +46,7 @@ final class OllamaModels {
 
     private static List<ModelStatus> served(GatewayPool pool) {
         return pool.models().stream()
-                .filter(model -> model.getReady() && !Sunset.over(model))
+                .filter(model -> model.getReady() && !Sunset.over(model, pool.time().unixMillis()))
                 .toList();
     }
 

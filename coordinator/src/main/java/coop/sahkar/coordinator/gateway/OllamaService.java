@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.security.SecureRandom;
 import java.util.random.RandomGenerator;
@@ -72,8 +73,9 @@ final class OllamaService extends JsonService {
     }
 
     private HttpResponse generate(Fields fields, ModelStatus model, ServiceRequestContext context) {
+        Time time = answering.runner().time();
         if (OllamaRequests.onlyLoads(fields, kind == Kind.CHAT)) {
-            return new OllamaFormat(kind == Kind.CHAT, model.getName(), null).loaded();
+            return new OllamaFormat(kind == Kind.CHAT, model.getName(), null, time).loaded();
         }
         OpenAiRequest request =
                 OllamaRequests.read(
@@ -82,7 +84,8 @@ final class OllamaService extends JsonService {
                         model.getModelId(),
                         RequestIds.of(context),
                         random.nextLong(1, Long.MAX_VALUE));
-        OllamaFormat format = new OllamaFormat(kind == Kind.CHAT, model.getName(), request.calls());
+        OllamaFormat format =
+                new OllamaFormat(kind == Kind.CHAT, model.getName(), request.calls(), time);
         Caller caller = Accounts.of(context);
         return fields.flag("truncate", true)
                 ? answering.startFitting(request, format, caller, "messages")

@@ -35,14 +35,14 @@ final class OpenAiFormat implements AnswerFormat {
      * @param rules what is taken for a call of a function; null if nothing is
      */
     OpenAiFormat(AnswerShape shape, int choices, @Nullable CallRules rules) {
-        this(shape, choices, rules, false, null, false);
+        this(shape, choices, rules, false, null, null);
     }
 
     /**
      * The same, where each choice may have a prompt of its own.
      *
      * @param news what the reader hears beside the text; null for nothing
-     * @param progress whether he hears how much of the prompt is read
+     * @param progress reports prefill progress; null if the client did not ask for it
      */
     OpenAiFormat(
             AnswerShape shape,
@@ -50,9 +50,9 @@ final class OpenAiFormat implements AnswerFormat {
             @Nullable CallRules rules,
             boolean severalPrompts,
             @Nullable AnswerNews news,
-            boolean progress) {
+            @Nullable PromptProgress progress) {
         this.news = news;
-        this.progress = progress ? new PromptProgress() : null;
+        this.progress = progress;
         this.severalPrompts = severalPrompts;
         this.shape = shape;
         this.offsets = new int[choices];

@@ -4,6 +4,7 @@ import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
 import com.linecorp.armeria.server.ServiceRequestContext;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -12,25 +13,33 @@ import java.util.concurrent.atomic.AtomicLong;
  * words. Thread-safe.
  */
 final class OpenRequests {
-    private static final long LOOK_MILLIS = 5;
 
     private final AtomicLong open = new AtomicLong();
+    private final CountDownLatch drained = new CountDownLatch(1);
+    private volatile boolean closing;
 
     /** Serves a request and counts it until its answer is written, or its reader gone. */
     HttpResponse counted(HttpService delegate, ServiceRequestContext context, HttpRequest request)
             throws Exception {
         open.incrementAndGet();
-        var _ = context.log().whenComplete().thenAccept(_ -> open.decrementAndGet());
+        var _ = context.log().whenComplete().thenAccept(_ -> completed());
         return delegate.serve(context, request);
     }
 
-    /** Waits until all are answered, but no longer than this. */
+    private void completed() {
+        if (open.decrementAndGet() == 0 && closing) {
+            drained.countDown();
+        }
+    }
+
+    /** Waits until all responses are written, for at most {@code millis} of real time. */
     void awaitAnswered(long millis) {
-        long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(millis);
+        closing = true;
+        if (open.get() == 0) {
+            return;
+        }
         try {
-            while (open.get() > 0 && System.nanoTime() - end < 0) {
-                Thread.sleep(LOOK_MILLIS);
-            }
+            var _ = drained.await(millis, TimeUnit.MILLISECONDS);
         } catch (InterruptedException _) {
             Thread.currentThread().interrupt();
         }

@@ -1,5 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.proto.time.Time;
+
 /**
  * How long the gateway waits in a generation before it acts. All in milliseconds.
  *
@@ -63,6 +65,27 @@ public record Patience(
                 pings,
                 headers,
                 drainMillis);
+    }
+
+    /**
+     * Applies the timeout factor to the timeouts after which a head or a client counts as failed.
+     */
+    Patience stretched(Time time) {
+        return new Patience(
+                stretch(time, firstTokenMillis),
+                stretch(time, nextTokenMillis),
+                stretch(time, slowReaderMillis),
+                spareMillis,
+                healingMillis,
+                returnMillis,
+                pauseMillis,
+                pingMillis,
+                headersMillis,
+                drainMillis);
+    }
+
+    private static int stretch(Time time, int millis) {
+        return Math.clamp(time.stretch(millis), 1, Integer.MAX_VALUE);
     }
 
     /** After this much silence the pool is asked whether the head is still there. */

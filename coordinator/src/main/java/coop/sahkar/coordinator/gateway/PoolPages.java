@@ -31,7 +31,7 @@ final class PoolPages {
         list.put("has_more", false); // Anthropic's clients ask
         ArrayNode data = list.putArray("data");
         pool.models().stream()
-                .filter(model -> !Sunset.over(model))
+                .filter(model -> !Sunset.over(model, pool.time().unixMillis()))
                 .forEach(model -> data.add(json(model)));
         return Json.response(200, list);
     }
@@ -39,7 +39,9 @@ final class PoolPages {
     /** {@code GET /v1/models/{id}}: by id, or by a name that only one model has. */
     HttpResponse model(String wanted) {
         List<ModelStatus> found =
-                finder.find(wanted).stream().filter(model -> !Sunset.over(model)).toList();
+                finder.find(wanted).stream()
+                        .filter(model -> !Sunset.over(model, pool.time().unixMillis()))
+                        .toList();
         if (found.size() == 1) {
             return Json.response(200, json(found.getFirst()));
         }

@@ -12,6 +12,7 @@ import coop.sahkar.coordinator.page.Machines;
 import coop.sahkar.coordinator.page.PoolDiary;
 import coop.sahkar.coordinator.page.PoolPicture;
 import coop.sahkar.coordinator.page.Sight;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.PoolStatus;
 import java.util.ArrayList;
 import java.util.EnumMap;
@@ -22,7 +23,6 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -49,9 +49,8 @@ final class PoolWatch implements AutoCloseable {
     private final GenerationRunner runner;
     private final GatewayMetrics metrics;
     private final MachineNames names;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("pool-watch").factory());
+    private final Time time;
+    private final ScheduledExecutorService thread;
     private final Set<Watcher> watchers = ConcurrentHashMap.newKeySet();
 
     // Below: of its thread.
@@ -97,6 +96,8 @@ final class PoolWatch implements AutoCloseable {
         this.runner = runner;
         this.metrics = metrics;
         this.names = names;
+        this.time = pool.time();
+        this.thread = time.newScheduler("pool-watch");
         var _ = thread.scheduleWithFixedDelay(this::tick, 0, LOOK_MILLIS, TimeUnit.MILLISECONDS);
     }
 
@@ -176,7 +177,7 @@ final class PoolWatch implements AutoCloseable {
 
     private void activity() {
         activity.look(
-                TimeUnit.MILLISECONDS.toMinutes(System.currentTimeMillis()),
+                TimeUnit.MILLISECONDS.toMinutes(time.unixMillis()),
                 metrics.answered(),
                 metrics.tokens(),
                 runner.waiting());
@@ -184,14 +185,14 @@ final class PoolWatch implements AutoCloseable {
 
     private void look() {
         status = pool.status();
-        lookedMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
-        diary.look(status, System.currentTimeMillis());
+        lookedMillis = time.monotonicMillis();
+        diary.look(status, time.unixMillis());
         activity();
         pictures.clear();
     }
 
     private Picture fresh(Sight sight) {
-        long age = TimeUnit.NANOSECONDS.toMillis(System.nanoTime()) - lookedMillis;
+        long age = time.monotonicMillis() - lookedMillis;
         if (lookedMillis == Long.MIN_VALUE || age >= LOOK_MILLIS) {
             look();
         }

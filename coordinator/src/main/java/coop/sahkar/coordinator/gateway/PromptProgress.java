@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerationEvent;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -10,8 +11,14 @@ final class PromptProgress {
     /** The field of an answer that has it. */
     static final String NAME = "prompt_progress";
 
-    private final long begunNanos = System.nanoTime();
+    private final Time time;
+    private final long begunNanos;
     private int total;
+
+    PromptProgress(Time time) {
+        this.time = time;
+        this.begunNanos = time.nanoTime();
+    }
 
     /** What an event says of it; null if nothing. What is remembered counts as read. */
     @Nullable ObjectNode of(GenerationEvent event) {
@@ -24,6 +31,6 @@ final class PromptProgress {
                 .put("total", total)
                 .put("cache", 0)
                 .put("processed", event.getPrefilled().getPositions())
-                .put("time_ms", TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begunNanos));
+                .put("time_ms", TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - begunNanos));
     }
 }

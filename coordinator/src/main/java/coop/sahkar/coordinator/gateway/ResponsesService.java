@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.HttpRequest;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
 import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.security.SecureRandom;
 import java.util.HexFormat;
@@ -21,9 +22,11 @@ final class ResponsesService extends JsonService {
     private final SecureRandom random = new SecureRandom();
     private final ResponseStore store = new ResponseStore();
     private final Answering answering;
+    private final Time time;
 
     ResponsesService(Answering answering) {
         this.answering = answering;
+        this.time = answering.runner().time();
     }
 
     @Override
@@ -68,7 +71,7 @@ final class ResponsesService extends JsonService {
         if (previous == null) {
             return null;
         }
-        ResponseStore.Kept kept = store.find(previous, account, System.currentTimeMillis());
+        ResponseStore.Kept kept = store.find(previous, account, time.unixMillis());
         if (kept == null) {
             throw new RefusedRequest(
                     "previous_response_id",
@@ -81,7 +84,7 @@ final class ResponsesService extends JsonService {
     /** An item of an answer that is kept: its id has that of the answer in it. */
     private @Nullable JsonNode item(String id, String account) {
         String answer = id.replaceFirst("^[a-z]+_", "resp_").replaceFirst("(?<=.{6})_.*", "");
-        ResponseStore.Kept kept = store.find(answer, account, System.currentTimeMillis());
+        ResponseStore.Kept kept = store.find(answer, account, time.unixMillis());
         for (JsonNode item : kept == null ? List.<JsonNode>of() : kept.response().path("output")) {
             if (item.path("id").asString("").equals(id)) {
                 return item;
@@ -94,7 +97,7 @@ final class ResponsesService extends JsonService {
         byte[] name = new byte[ID_BYTES];
         random.nextBytes(name);
         String id = "resp_" + HexFormat.of().formatHex(name);
-        long now = System.currentTimeMillis();
+        long now = time.unixMillis();
         return new ResponsesFormat(
                 id,
                 now / 1_000,
@@ -115,17 +118,14 @@ final class ResponsesService extends JsonService {
             ObjectNode response,
             ObjectNode message) {
         ArrayNode messages = request.said().deepCopy().add(message);
-        store.put(
-                id,
-                new ResponseStore.Kept(account, messages, response),
-                System.currentTimeMillis());
+        store.put(id, new ResponseStore.Kept(account, messages, response), time.unixMillis());
     }
 
     /** {@code GET} and {@code DELETE} of {@code /v1/responses/{id}}. */
     HttpResponse kept(ServiceRequestContext context, HttpRequest request) {
         String id = String.valueOf(context.pathParam("id"));
         String account = Accounts.of(context).account();
-        long now = System.currentTimeMillis();
+        long now = time.unixMillis();
         return switch (request.method()) {
             case GET -> {
                 ResponseStore.Kept kept = store.find(id, account, now);

@@ -9,6 +9,7 @@ import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -26,6 +27,7 @@ import org.jspecify.annotations.Nullable;
 final class StreamedAnswer {
     private final HttpResponseWriter response = HttpResponse.streaming();
     private final Patience patience;
+    private final Time time;
     private final AnswerHeaders headers;
     private final AnswerRuns runs = new AnswerRuns();
 
@@ -37,9 +39,12 @@ final class StreamedAnswer {
     private boolean headersSent;
     private boolean opened;
     private boolean over;
-    private long writtenNanos = System.nanoTime();
+    private long writtenNanos;
 
-    StreamedAnswer(AnswerFormat format, int choices, Patience patience, AnswerHeaders headers) {
+    StreamedAnswer(
+            AnswerFormat format, int choices, Patience patience, AnswerHeaders headers, Time time) {
+        this.time = time;
+        this.writtenNanos = time.nanoTime();
         this.format = format;
         this.choices = choices;
         this.patience = patience;
@@ -176,7 +181,7 @@ final class StreamedAnswer {
 
     /** Readers and proxies hang up on silence, also while a head reads a long prompt. */
     private void breakSilence(String why) {
-        long silent = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - writtenNanos);
+        long silent = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - writtenNanos);
         HttpData ping =
                 headersSent && !over && silent >= patience.pingMillis() ? format.ping(why) : null;
         if (ping != null) {
@@ -255,7 +260,7 @@ final class StreamedAnswer {
 
     /** A write after the reader is gone is lost; the runs hear of it through the response. */
     private void write(HttpObject object) {
-        writtenNanos = System.nanoTime();
+        writtenNanos = time.nanoTime();
         var _ = response.tryWrite(object);
     }
 }

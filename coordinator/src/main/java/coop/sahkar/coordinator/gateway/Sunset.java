@@ -31,9 +31,8 @@ final class Sunset {
     }
 
     /** Whether a model takes no more requests, though its last answers may still be under way. */
-    static boolean over(ModelStatus model) {
-        return model.getGoneAtMillis() != 0
-                && model.getGoneAtMillis() <= System.currentTimeMillis();
+    static boolean over(ModelStatus model, long unixMillis) {
+        return model.getGoneAtMillis() != 0 && model.getGoneAtMillis() <= unixMillis;
     }
 
     static String httpDate(long unixMillis) {

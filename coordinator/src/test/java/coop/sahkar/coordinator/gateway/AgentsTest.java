@@ -3,19 +3,16 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.Problem;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** What coding agents look for in a refusal, to know what to do next. */
 class AgentsTest {
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
 
     private static String asking(String field) {
         return "{\"model\":\"%s\",\"stream\":true,\"%s\":[{\"role\":\"user\",\"content\":\"What?\"}]}"

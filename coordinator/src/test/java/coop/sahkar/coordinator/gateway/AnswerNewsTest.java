@@ -5,8 +5,8 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.Problem;
 import java.net.http.HttpRequest;
+import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
 /** What a reader hears beside an answer, if it asks to. */
@@ -20,13 +20,14 @@ class AnswerNewsTest {
             fixture.pool.mostWaiting = 2;
             fixture.pool.refusal =
                     new Problem(Problem.Kind.OVERLOADED, "Every chain is full.", "", 1_000);
-            CompletableFuture<List<String>> asked =
-                    CompletableFuture.supplyAsync(() -> frames(fixture, true));
+            fixture.pool.waitMillis = Integer.MAX_VALUE;
+            Caller.Streaming stream = fixture.caller.stream(request(fixture, true));
             await().until(() -> fixture.gateway.waiting() == 1);
-            // The first sign of life comes within a second; a look for room is five times as often.
-            await().until(() -> fixture.pool.draws.size() > 12);
+            // The headers go out after 0.3 s, the first progress event a second later.
+            fixture.advanceUntil(1_300, () -> stream.count("sahkar.progress") > 0);
             fixture.pool.refusal = null;
-            List<String> heard = asked.join();
+            fixture.time.advance(Duration.ofMillis(Admission.LOOK_MILLIS));
+            List<String> heard = stream.allLines();
             assertThat(heard)
                     .anySatisfy(frame ->
                             assertThat(frame).contains("\"state\":\"waiting\",\"place\":1"))
@@ -34,20 +35,18 @@ class AnswerNewsTest {
                             assertThat(frame)
                                     .contains("\"state\":\"answering\"", "\"blocks\":[0,6]"))
                     .anySatisfy(frame -> assertThat(frame).contains("fine"));
-            assertThat(frames(fixture, false))
+            assertThat(fixture.caller.send(request(fixture, false)).frames())
                     .as("who did not ask")
                     .noneMatch(frame -> frame.contains("sahkar.progress"));
         }
     }
 
-    private static List<String> frames(GatewayFixture fixture, boolean wanted) {
-        HttpRequest request =
-                fixture.caller
-                        .request("/v1/chat/completions")
-                        .header("content-type", "application/json")
-                        .header("x-sahkar-progress", Boolean.toString(wanted))
-                        .POST(HttpRequest.BodyPublishers.ofString(STREAM))
-                        .build();
-        return fixture.caller.send(request).frames();
+    private static HttpRequest request(GatewayFixture fixture, boolean wanted) {
+        return fixture.caller
+                .request("/v1/chat/completions")
+                .header("content-type", "application/json")
+                .header("x-sahkar-progress", Boolean.toString(wanted))
+                .POST(HttpRequest.BodyPublishers.ofString(STREAM))
+                .build();
     }
 }

@@ -14,22 +14,17 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.net.http.HttpRequest;
 import java.util.List;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
 /** What the HTTP API answers when all is well, and the plain refusals. */
 class AnswersTest {
-    /** However busy the machine is, a refusal comes before the headers of a stream. */
-    private final GatewayFixture fixture =
-            new GatewayFixture(GatewayFixture.SHORT.withPings(60_000, 60_000));
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
 
     private final Caller caller = fixture.caller;
-
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
 
     @Test
     void aChatAnswersInOnePiece() {
@@ -41,7 +36,7 @@ class AnswersTest {
         JsonNode json = reply.json();
         assertThat(json.get("id").stringValue()).startsWith("chatcmpl-");
         assertThat(json.get("object").stringValue()).isEqualTo("chat.completion");
-        assertThat(json.get("created").longValue()).isGreaterThan(1_700_000_000L);
+        assertThat(json.get("created").longValue()).isEqualTo(fixture.time.now().getEpochSecond());
         assertThat(json.get("model").stringValue()).isEqualTo(ScriptedPool.MODEL);
         JsonNode choice = json.get("choices").get(0);
         assertThat(choice.get("index").intValue()).isZero();
@@ -224,10 +219,13 @@ class AnswersTest {
 
     @Test
     void metricsCountWithoutQuoting() {
-        fixture.head("a", ScriptedHead.saying("A ", "secret-answer"));
-        caller.chat(GatewayFixture.chat(",\"user\":\"secret-user\""));
-        caller.get("/nowhere/secret-path");
-        String page = caller.get("/metrics").body();
+        String page;
+        try (GatewayFixture fresh = new GatewayFixture()) {
+            fresh.head("a", ScriptedHead.saying("A ", "secret-answer"));
+            fresh.caller.chat(GatewayFixture.chat(",\"user\":\"secret-user\""));
+            fresh.caller.get("/nowhere/secret-path");
+            page = fresh.caller.get("/metrics").body();
+        }
         assertThat(page)
                 .contains("sahkar_tokens_prompt_total 7.0")
                 .contains("sahkar_tokens_completion_total 2.0")
@@ -264,13 +262,16 @@ class AnswersTest {
 
     @Test
     void fullWorkersAreRefusedAtOnceWithAWait() {
-        fixture.pool.refusal = new Problem(Problem.Kind.OVERLOADED, "All are full.", "", 2_500);
-        Caller.Reply reply = caller.chat(GatewayFixture.chat(""));
-        assertThat(reply.status()).isEqualTo(429);
-        assertThat(reply.header("retry-after")).isEqualTo("3");
-        assertThat(reply.header("x-should-retry")).isEmpty();
-        assertThat(reply.json().get("error").get("type").stringValue())
-                .isEqualTo("rate_limit_error");
+        // Not shared: Retry-After depends on earlier admissions.
+        try (GatewayFixture fresh = new GatewayFixture()) {
+            fresh.pool.refusal = new Problem(Problem.Kind.OVERLOADED, "All are full.", "", 2_500);
+            Caller.Reply reply = fresh.caller.chat(GatewayFixture.chat(""));
+            assertThat(reply.status()).isEqualTo(429);
+            assertThat(reply.header("retry-after")).isEqualTo("3");
+            assertThat(reply.header("x-should-retry")).isEmpty();
+            assertThat(reply.json().get("error").get("type").stringValue())
+                    .isEqualTo("rate_limit_error");
+        }
     }
 
     @Test

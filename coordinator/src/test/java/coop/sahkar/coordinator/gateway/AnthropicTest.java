@@ -8,8 +8,8 @@ import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.net.http.HttpRequest;
 import java.util.List;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
@@ -25,13 +25,10 @@ class AnthropicTest {
     private static final String CALL =
             "<tool_call>\n{\"name\": \"Read\", \"arguments\": {\"limit\": 5}}\n</tool_call>";
 
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final Caller caller = fixture.caller;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     private static String body(String more) {
         return """

@@ -13,21 +13,23 @@ import java.util.List;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Questions of audits on their way to heads. */
 class AuditCallsTest {
     private static final Question QUESTION =
             new Question(ScriptedPool.MODEL, "What is a worker?", true, 16, 0);
 
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final GenerationRunner runner =
-            new GenerationRunner(fixture.pool, GatewayFixture.SHORT);
+            new GenerationRunner(fixture.pool, GatewayFixture.TIMEOUTS);
     private final AuditCalls audits = new AuditCalls(runner, new Random(1));
 
     @AfterEach
     void end() {
         runner.close();
-        fixture.close();
     }
 
     @Test

@@ -4,19 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Answers whose beginning their callers give. */
 class BegunAnswerTest {
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying(" is"));
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying(" is"));
 
     private Caller.Reply ask(String path, String last, String more) {
         return fixture.caller.post(

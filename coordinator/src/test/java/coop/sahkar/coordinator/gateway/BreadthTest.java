@@ -5,24 +5,22 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
+import coop.sahkar.testing.TestDefaults;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
 /** Several choices, chances of tokens, forms, tokens for text, and what headers tell. */
 class BreadthTest {
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final Caller caller = fixture.caller;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     private static ScriptedHead.Script likely() {
         return (_, call) -> {
@@ -95,7 +93,7 @@ class BreadthTest {
 
     private static void awaitOther(CountDownLatch runs) {
         try {
-            assertThat(runs.await(5, TimeUnit.MINUTES)).isTrue();
+            assertThat(runs.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
@@ -212,7 +210,11 @@ class BreadthTest {
                     Thread.ofVirtual()
                             .start(() -> {
                                 try {
-                                    more.await();
+                                    assertThat(
+                                                    more.await(
+                                                            TestDefaults.HANG_SECONDS,
+                                                            TimeUnit.SECONDS))
+                                            .isTrue();
                                 } catch (InterruptedException e) {
                                     throw new IllegalStateException(e);
                                 }
@@ -299,16 +301,19 @@ class BreadthTest {
 
     @Test
     void ollamaRefusesWithAWait() {
-        fixture.pool.refusal = new Problem(Problem.Kind.OVERLOADED, "All are full.", "", 2_500);
-        for (String more : List.of("", ",\"stream\":false")) {
-            String body = "{\"model\":\"tiny-Q8_0\",\"prompt\":\"p\"" + more + "}";
-            Caller.Reply reply = caller.post("/api/generate", body);
-            assertThat(reply.status()).isEqualTo(429);
-            assertThat(reply.header("retry-after")).isEqualTo("3");
-            assertThat(reply.json().get("error").stringValue()).isEqualTo("All are full.");
+        // Not shared: Retry-After depends on earlier admissions.
+        try (GatewayFixture fresh = new GatewayFixture()) {
+            fresh.pool.refusal = new Problem(Problem.Kind.OVERLOADED, "All are full.", "", 2_500);
+            for (String more : List.of("", ",\"stream\":false")) {
+                String body = "{\"model\":\"tiny-Q8_0\",\"prompt\":\"p\"" + more + "}";
+                Caller.Reply reply = fresh.caller.post("/api/generate", body);
+                assertThat(reply.status()).isEqualTo(429);
+                assertThat(reply.header("retry-after")).isEqualTo("3");
+                assertThat(reply.json().get("error").stringValue()).isEqualTo("All are full.");
+            }
+            Caller.Reply missing = fresh.caller.post("/api/show", "{\"model\":\"gpt-9\"}");
+            assertThat(missing.header("retry-after")).isEmpty();
         }
-        Caller.Reply missing = caller.post("/api/show", "{\"model\":\"gpt-9\"}");
-        assertThat(missing.header("retry-after")).isEmpty();
     }
 
     @Test

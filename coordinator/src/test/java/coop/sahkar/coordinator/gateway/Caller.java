@@ -1,14 +1,20 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Flow;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.ObjectMapper;
 
@@ -42,6 +48,43 @@ final class Caller implements AutoCloseable {
         }
     }
 
+    /** The lines of a response that have arrived so far. Closing it disconnects. */
+    record Streaming(List<String> lines, CompletableFuture<HttpResponse<Void>> response)
+            implements AutoCloseable {
+        long count(String text) {
+            return lines.stream().filter(line -> line.contains(text)).count();
+        }
+
+        /** Waits for the end of the response. */
+        List<String> allLines() {
+            result(response);
+            return lines;
+        }
+
+        @Override
+        public void close() {
+            response.cancel(true);
+        }
+    }
+
+    private record LineCollector(List<String> lines) implements Flow.Subscriber<String> {
+        @Override
+        public void onSubscribe(Flow.Subscription subscription) {
+            subscription.request(Long.MAX_VALUE);
+        }
+
+        @Override
+        public void onNext(String line) {
+            lines.add(line);
+        }
+
+        @Override
+        public void onError(Throwable failure) {}
+
+        @Override
+        public void onComplete() {}
+    }
+
     private final HttpClient http =
             HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
     private final String url;
@@ -62,6 +105,34 @@ final class Caller implements AutoCloseable {
         return post("/v1/chat/completions", body);
     }
 
+    CompletableFuture<Reply> chatAsync(String body) {
+        return http.sendAsync(
+                        postRequest("/v1/chat/completions", body),
+                        HttpResponse.BodyHandlers.ofString())
+                .thenApply(response -> new Reply(response.statusCode(), response));
+    }
+
+    Streaming stream(HttpRequest request) {
+        List<String> lines = new CopyOnWriteArrayList<>();
+        return new Streaming(
+                lines,
+                http.sendAsync(
+                        request,
+                        HttpResponse.BodyHandlers.fromLineSubscriber(new LineCollector(lines))));
+    }
+
+    /** Waits for a response, with the global timeout. */
+    static <T> T result(CompletableFuture<T> future) {
+        try {
+            return future.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
+        } catch (ExecutionException | TimeoutException failed) {
+            throw new AssertionError(failed);
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+            throw new AssertionError(interrupted);
+        }
+    }
+
     HttpRequest postRequest(String path, String body) {
         return request(path)
                 .header("content-type", "application/json")
@@ -70,7 +141,7 @@ final class Caller implements AutoCloseable {
     }
 
     HttpRequest.Builder request(String path) {
-        return HttpRequest.newBuilder(URI.create(url + path)).timeout(Duration.ofMinutes(5));
+        return HttpRequest.newBuilder(URI.create(url + path)).timeout(TestDefaults.HANG);
     }
 
     HttpClient http() {

@@ -2,11 +2,12 @@ package coop.sahkar.coordinator.gateway;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.coordinator.FreePort;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.net.Socket;
 import org.junit.jupiter.api.Test;
 
@@ -26,6 +27,7 @@ class ConnectionsTest {
 
     private static String http10(GatewayFixture fixture, String body) throws IOException {
         try (Socket link = new Socket(InetAddress.getLoopbackAddress(), fixture.gateway.port())) {
+            link.setSoTimeout(Math.toIntExact(TestDefaults.HANG.toMillis()));
             link.getOutputStream()
                     .write(
                             """
@@ -43,17 +45,11 @@ class ConnectionsTest {
     }
 
     @Test
+    @SystemStage // needs ::1
     void whoeverLooksForLocalhostInIpv6FindsIt() throws IOException {
-        InetAddress other = InetAddress.ofLiteral("::1");
-        int port;
-        try (ServerSocket free = new ServerSocket(0, 1, other)) {
-            port = free.getLocalPort();
-        } catch (IOException none) {
-            assumeTrue(false, "this machine has no ::1");
-            return;
-        }
-        GatewayOptions options = GatewayOptions.defaults().at("127.0.0.1", port);
-        try (GatewayFixture fixture = new GatewayFixture(options.with(GatewayFixture.SHORT));
+        int port = FreePort.pick();
+        GatewayOptions options = GatewayFixture.OPTIONS.at("127.0.0.1", port);
+        try (GatewayFixture fixture = new GatewayFixture(options);
                 Caller caller = new Caller("http://[::1]:" + port)) {
             assertThat(caller.get("/v1/models").status()).isEqualTo(200);
             assertThat(fixture.gateway.port()).isEqualTo(port);

@@ -14,14 +14,16 @@ import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.Rerouted;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
-import org.junit.jupiter.api.AfterEach;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** What the gateway counts of what heads deliver, and claim. */
 class CountedUseTest {
@@ -30,13 +32,10 @@ class CountedUseTest {
     /** "What is a worker?" has 17 bytes. */
     private static final long PROMPT = 13;
 
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final CountingDesk desk = fixture.pool.usage;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final CountingDesk desk = fixture.pool.usage;
 
     @Test
     void tokensThatCameThroughCountAndWhatTheHeadClaimsDoesNot() {
@@ -93,8 +92,8 @@ class CountedUseTest {
                         .sendAsync(
                                 fixture.caller.postRequest("/v1/chat/completions", STREAM),
                                 java.net.http.HttpResponse.BodyHandlers.ofInputStream());
-        heard.await();
-        var body = asked.join().body();
+        assertThat(heard.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
+        var body = Caller.result(asked).body();
         assertThat(body.read()).isPositive();
         body.close();
         awaitTokens(1);
@@ -103,7 +102,11 @@ class CountedUseTest {
     @Test
     void whoGetsNothingPaysNothing() {
         fixture.head("a", (_, call) -> call.out.onError(Status.UNAVAILABLE.asRuntimeException()));
-        assertThat(fixture.caller.chat(GatewayFixture.chat("")).status()).isGreaterThan(400);
+        var reply = fixture.caller.chatAsync(GatewayFixture.chat(""));
+        fixture.awaitRetry();
+        fixture.pool.remove("a");
+        fixture.jump(GatewayFixture.TIMEOUTS.spareMillis());
+        assertThat(Caller.result(reply).status()).isGreaterThan(400);
         assertThat(desk.uses).isEmpty();
     }
 

@@ -35,6 +35,12 @@ final class CountingDesk implements UsageDesk {
         return keys.get(keyId);
     }
 
+    void reset() {
+        uses.clear();
+        keys.clear();
+        weights.clear();
+    }
+
     long answerTokens() {
         return uses.stream().mapToLong(Use::answerTokens).sum();
     }

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.util.List;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
@@ -14,14 +14,11 @@ import tools.jackson.databind.JsonNode;
 class DefaultsTest {
     private static final String RESPONSES = "/v1/responses";
 
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
     private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("Fine"));
-
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
 
     private GenerateRequest asked() {
         return head.requests.getLast().getRequest();

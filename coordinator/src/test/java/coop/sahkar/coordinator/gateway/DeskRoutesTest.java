@@ -10,32 +10,29 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse.BodyHandlers;
 import java.util.Map;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
 /** Members decide and operators operate over HTTP, with a key in a header. */
 class DeskRoutesTest {
     private static final String PRICE = "ledger.answer_price_micros";
 
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
 
     @BeforeEach
     void everyoneKnowsVotes() {
         fixture.pool.log.raise();
     }
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
-
     @Test
     void membersProposeVoteAndSeeWhereTheResultStands() {
         String asha = key("asha");
         String bela = key("bela");
-        fixture.pool.millis.addAndGet(1);
+        fixture.jump(1);
         assertThat(get("/v1/account", asha).get("votes").booleanValue()).isTrue();
         JsonNode made =
                 post(
@@ -58,7 +55,7 @@ class DeskRoutesTest {
         assertThat(seen.get("log_index").isNull()).isTrue();
         post(vote, bela, Map.of("in_favour", true));
         fixture.pool.log.propose(
-                new CloseProposal(made.get("id").stringValue(), fixture.pool.millis.get()));
+                new CloseProposal(made.get("id").stringValue(), fixture.time.unixMillis()));
         JsonNode decided = get("/v1/proposals", bela).at("/data/0");
         assertThat(decided.get("outcome").stringValue()).isEqualTo("adopted");
         assertThat(decided.get("log_index").longValue()).isPositive();

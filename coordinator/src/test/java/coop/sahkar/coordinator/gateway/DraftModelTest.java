@@ -18,13 +18,16 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Who may say which model guesses for another, and how it is named. */
 class DraftModelTest {
     private static final ModelManifest LARGE = Fixtures.model("large", 6);
     private static final ModelManifest SMALL = Fixtures.model("small", 2);
 
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final ManagedChannel channel =
             NettyChannelBuilder.forAddress("127.0.0.1", fixture.gateway.port())
                     .usePlaintext()
@@ -40,7 +43,6 @@ class DraftModelTest {
     @AfterEach
     void close() {
         channel.shutdownNow();
-        fixture.close();
     }
 
     @Test

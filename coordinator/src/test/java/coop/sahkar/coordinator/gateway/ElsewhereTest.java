@@ -10,7 +10,6 @@ import java.security.GeneralSecurityException;
 import java.security.KeyPairGenerator;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CountDownLatch;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -25,10 +24,7 @@ class ElsewhereTest {
     private static final long PROMPT = 13;
 
     private final GatewayFixture fixture = new GatewayFixture();
-    private final Gateway other =
-            Gateway.start(
-                    fixture.pool,
-                    GatewayOptions.defaults().at("127.0.0.1", 0).with(GatewayFixture.SHORT));
+    private final Gateway other = Gateway.start(fixture.pool, GatewayFixture.OPTIONS);
     private final Caller elsewhere = new Caller(other.url());
     private final ScriptedHead head = fixture.head("a", ElsewhereTest::stuck);
 
@@ -81,35 +77,20 @@ class ElsewhereTest {
     }
 
     @Test
-    void soMayOneWhoHadToWaitForAHead() throws Exception {
-        CountDownLatch company = new CountDownLatch(1);
-        head.now((request, call) -> {
-            if (awaited(company)) {
-                stuck(request, call);
-            }
-        });
-        List<String> seen = new ArrayList<>();
-        try (Stream<String> stream = stream(BODY)) {
-            var each = stream.iterator();
-            while (ids(seen).isEmpty()) {
-                seen.add(each.next());
-                if (seen.getLast().startsWith(":")) {
-                    company.countDown();
-                }
-            }
+    void soMayOneWhoHadToWaitForAHead() {
+        head.now((_, _) -> {});
+        List<String> seen;
+        try (Caller.Streaming stream = fixture.caller.stream(resumable(BODY))) {
+            await().until(() -> head.calls.size() == 1);
+            fixture.advanceUntil(
+                    GatewayFixture.TIMEOUTS.headersMillis() + GatewayFixture.TIMEOUTS.pingMillis(),
+                    () -> stream.count(": ping") > 0);
+            stuck(head.requests.getFirst(), head.calls.getFirst());
+            seen = stream.lines();
+            await().until(() -> !ids(seen).isEmpty());
         }
         head.now(ScriptedHead.saying("A ", "worker ", "works."));
         assertThat(resume(BODY, ids(seen).getFirst()).body()).contains("A ", "worker ", "works.");
-    }
-
-    private static boolean awaited(CountDownLatch what) {
-        try {
-            what.await();
-            return true;
-        } catch (InterruptedException closing) {
-            Thread.currentThread().interrupt();
-            return false;
-        }
     }
 
     @Test
@@ -182,13 +163,17 @@ class ElsewhereTest {
     }
 
     private Stream<String> stream(String body) throws Exception {
-        HttpRequest request =
-                HttpRequest.newBuilder(
-                                fixture.caller.postRequest("/v1/chat/completions", body),
-                                (_, _) -> true)
-                        .header("x-sahkar-resumable", "true")
-                        .build();
-        return fixture.caller.http().send(request, HttpResponse.BodyHandlers.ofLines()).body();
+        return fixture.caller
+                .http()
+                .send(resumable(body), HttpResponse.BodyHandlers.ofLines())
+                .body();
+    }
+
+    private HttpRequest resumable(String body) {
+        return HttpRequest.newBuilder(
+                        fixture.caller.postRequest("/v1/chat/completions", body), (_, _) -> true)
+                .header("x-sahkar-resumable", "true")
+                .build();
     }
 
     private Caller.Reply resume(String body, String seen) {

@@ -12,8 +12,8 @@ import java.nio.ByteOrder;
 import java.util.Base64;
 import java.util.List;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -23,13 +23,10 @@ import tools.jackson.databind.JsonNode;
 class EmbeddingsTest {
     private static final String PATH = "/v1/embeddings";
 
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final Caller caller = fixture.caller;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     private static String body(String more) {
         return "{\"model\":\"" + ScriptedPool.NAME + "\"," + more + "}";

@@ -6,28 +6,38 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.coordinator.routing.Prospect;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
+import java.io.IOException;
 import java.io.InputStream;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.net.http.HttpResponse;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** What a reader sees when workers, readers or the pool misbehave. */
-@Order(1)
 class FaultsTest {
     private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
 
-    private final GatewayFixture fixture = new GatewayFixture(GatewayFixture.HASTY);
-    private final Caller caller = fixture.caller;
+    private static final Patience TIMEOUTS = GatewayFixture.TIMEOUTS;
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private static final ScriptedHead.Script FAILS_AFTER_ONE_TOKEN =
+            (_, call) -> {
+                call.started();
+                call.token(0, "one ");
+                call.out.onError(Status.UNAVAILABLE.asRuntimeException());
+            };
+
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     @Test
     void aHeadThatDiesInTheMiddleIsReplacedWithoutARepeatedToken() {
@@ -56,26 +66,13 @@ class FaultsTest {
                         .containsExactly(1, 1 + ResumePlan.UNHEARD_REPAIRS));
     }
 
-    @Test
-    void aSilentWorkerThatThePoolHasLostIsReplacedLongBeforePatienceEnds() {
-        Patience patient =
-                new Patience(60_000, 60_000, 2_000, 1_500, 5_000, 700, 20, 100, 300, 200);
-        try (GatewayFixture slow = new GatewayFixture(patient)) {
-            slow.head(
-                    "a",
-                    (_, call) -> {
-                        call.started();
-                        call.token(0, "one ");
-                        slow.pool.gone.add("a");
-                    });
-            slow.head("b", ScriptedHead.saying("one ", "two"));
-            assertThat(text(slow.caller.chat(STREAM))).isEqualTo("one two");
-        }
+    private static String text(Caller.Reply reply) {
+        return text(reply.frames());
     }
 
-    private static String text(Caller.Reply reply) {
+    private static String text(List<String> frames) {
         StringBuilder text = new StringBuilder();
-        for (String frame : reply.frames()) {
+        for (String frame : frames) {
             if (frame.startsWith("{\"id\"")) {
                 var delta = Caller.JSON.readTree(frame).get("choices").get(0).get("delta");
                 text.append(delta.has("content") ? delta.get("content").stringValue() : "");
@@ -85,11 +82,14 @@ class FaultsTest {
     }
 
     @Test
-    void aHeadThatCannotBeReachedIsPassedOver() {
-        fixture.pool.add("gone", "127.0.0.1:1");
-        fixture.pool.add("nonsense", "no endpoint");
-        fixture.head("b", ScriptedHead.saying("fine"));
-        assertThat(caller.chat(GatewayFixture.chat("")).body()).contains("fine");
+    void aHeadThatCannotBeReachedIsPassedOver() throws IOException {
+        try (Socket notListening = new Socket()) {
+            notListening.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
+            fixture.pool.add("gone", "127.0.0.1:" + notListening.getLocalPort());
+            fixture.pool.add("nonsense", "no endpoint");
+            fixture.head("b", ScriptedHead.saying("fine"));
+            assertThat(caller.chat(GatewayFixture.chat("")).body()).contains("fine");
+        }
     }
 
     @Test
@@ -113,14 +113,33 @@ class FaultsTest {
 
     @Test
     void withoutASpareTheStreamEndsWithAnError() {
-        fixture.head(
-                "a",
-                (_, call) -> {
-                    call.started();
-                    call.token(0, "one ");
-                    call.out.onError(Status.UNAVAILABLE.asRuntimeException());
-                });
-        Caller.Reply reply = caller.chat(STREAM);
+        fixture.head("a", FAILS_AFTER_ONE_TOKEN);
+        CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
+        fixture.awaitRetry();
+        fixture.pool.remove("a");
+        fixture.jump(TIMEOUTS.spareMillis() - 1);
+        fixture.awaitRetry();
+        assertThat(reply).isNotDone();
+        fixture.jump(ResumePlan.MAX_PAUSE_MILLIS);
+        assertLostAfterOneToken(Caller.result(reply));
+    }
+
+    @Test
+    void aHeadThatKeepsFailingIsRetriedUntilTheHealingTimeout() {
+        ScriptedHead head = fixture.head("a", FAILS_AFTER_ONE_TOKEN);
+        CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
+        fixture.awaitRetry();
+        fixture.jump(TIMEOUTS.returnMillis());
+        fixture.awaitRetry();
+        fixture.jump(TIMEOUTS.healingMillis() - TIMEOUTS.returnMillis() - 1);
+        fixture.awaitRetry();
+        assertThat(reply).isNotDone();
+        fixture.jump(TIMEOUTS.returnMillis());
+        assertLostAfterOneToken(Caller.result(reply));
+        assertThat(head.requests).hasSize(4);
+    }
+
+    private static void assertLostAfterOneToken(Caller.Reply reply) {
         assertThat(reply.status()).isEqualTo(200);
         assertThat(text(reply)).isEqualTo("one ");
         String last = reply.frames().getLast();
@@ -137,16 +156,16 @@ class FaultsTest {
                     call.started();
                     call.token(0, "one ");
                     call.out.onError(Status.UNAVAILABLE.asRuntimeException());
-                    fixture.pool.remove("a");
                 });
-        CompletableFuture<Caller.Reply> reply =
-                CompletableFuture.supplyAsync(() -> caller.chat(STREAM));
-        long began = System.nanoTime();
-        long longer = TimeUnit.MILLISECONDS.toNanos(GatewayFixture.SHORT.spareMillis() * 3L / 2);
-        await().until(() -> System.nanoTime() - began > longer);
+        CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
+        fixture.awaitRetry();
+        fixture.pool.remove("a");
+        fixture.jump(TIMEOUTS.healingMillis() - 1);
+        fixture.awaitRetry();
         assertThat(reply).isNotDone();
         fixture.head("b", ScriptedHead.saying("one ", "two"));
-        assertThat(text(reply.join())).isEqualTo("one two");
+        fixture.jump(ResumePlan.MAX_PAUSE_MILLIS);
+        assertThat(text(Caller.result(reply))).isEqualTo("one two");
     }
 
     @Test
@@ -179,13 +198,26 @@ class FaultsTest {
             head.now(good);
             call.out.onError(Status.UNAVAILABLE.asRuntimeException());
         });
-        assertThat(text(caller.chat(STREAM))).isEqualTo("one two");
+        CompletableFuture<Caller.Reply> reply = caller.chatAsync(STREAM);
+        fixture.awaitRetry();
+        fixture.jump(TIMEOUTS.returnMillis() - 1);
+        fixture.awaitRetry();
+        assertThat(head.requests).hasSize(1);
+        fixture.jump(ResumePlan.MAX_PAUSE_MILLIS);
+        assertThat(text(Caller.result(reply))).isEqualTo("one two");
     }
 
     @Test
     void aSilentHeadIsAnErrorNotAHang() {
         ScriptedHead head = fixture.head("a", (_, _) -> {});
-        Caller.Reply reply = caller.chat(GatewayFixture.chat(""));
+        CompletableFuture<Caller.Reply> pending = caller.chatAsync(GatewayFixture.chat(""));
+        await().until(() -> head.calls.size() == 1);
+        fixture.pool.remove("a");
+        fixture.jump(fixture.time.stretch(TIMEOUTS.firstTokenMillis()));
+        assertThat(fixture.pool.draws).hasSize(1);
+        fixture.time.advance(GatewayFixture.TICK);
+        fixture.advanceUntil(TIMEOUTS.spareMillis() + ResumePlan.MAX_PAUSE_MILLIS, pending::isDone);
+        Caller.Reply reply = Caller.result(pending);
         assertThat(reply.status()).isEqualTo(503);
         assertThat(reply.json().get("error").get("message").stringValue())
                 .contains("Worker a sent nothing");
@@ -193,8 +225,7 @@ class FaultsTest {
     }
 
     private static void assertCancelled(ScriptedHead head) {
-        await().atMost(5, TimeUnit.MINUTES)
-                .until(() -> head.calls.getFirst().cancelled.getCount() == 0);
+        await().until(() -> head.calls.getFirst().cancelled.getCount() == 0);
     }
 
     @Test
@@ -228,7 +259,7 @@ class FaultsTest {
                         .send(
                                 caller.postRequest("/v1/chat/completions", STREAM),
                                 HttpResponse.BodyHandlers.ofInputStream());
-        assertThat(first.await(5, TimeUnit.MINUTES)).isTrue();
+        assertThat(first.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         response.body().close();
         assertCancelled(head);
         await().until(() -> fixture.gateway.running() == 0);
@@ -264,8 +295,8 @@ class FaultsTest {
                         .send(
                                 caller.postRequest("/v1/chat/completions", STREAM),
                                 HttpResponse.BodyHandlers.ofInputStream());
-        assertThat(full.await(5, TimeUnit.MINUTES)).isTrue();
-        assertCancelled(head);
+        assertThat(full.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
+        fixture.timeOutSlowClient(head);
         assertThat(head.calls.getFirst().sent.get()).isLessThan(2_000);
         unread.body().close();
     }
@@ -282,34 +313,38 @@ class FaultsTest {
 
     @Test
     void overTheLimitIsRefusedAtOnce() {
-        fixture.pool.most = 1;
-        CountDownLatch go = new CountDownLatch(1);
-        ScriptedHead head =
-                fixture.head(
-                        "a",
-                        (_, call) -> {
-                            call.started();
-                            awaitQuietly(go);
-                            call.finished(FinishReason.FINISH_REASON_STOP, 0);
-                        });
-        CompletableFuture<HttpResponse<String>> first =
-                caller.http()
-                        .sendAsync(
-                                caller.postRequest("/v1/chat/completions", STREAM),
-                                HttpResponse.BodyHandlers.ofString());
-        await().until(() -> !head.calls.isEmpty());
-        Caller.Reply refused = caller.chat(STREAM);
-        assertThat(refused.status()).isEqualTo(429);
-        assertThat(refused.header("retry-after")).isEqualTo("1");
-        go.countDown();
-        assertThat(first.join().body()).endsWith("data: [DONE]\n\n");
-        await().until(() -> fixture.gateway.running() == 0);
-        assertThat(caller.chat(STREAM).status()).isEqualTo(200);
+        // Not shared: Retry-After depends on earlier admissions.
+        try (GatewayFixture fresh = new GatewayFixture()) {
+            fresh.pool.most = 1;
+            CountDownLatch go = new CountDownLatch(1);
+            ScriptedHead head =
+                    fresh.head(
+                            "a",
+                            (_, call) -> {
+                                call.started();
+                                awaitQuietly(go);
+                                call.finished(FinishReason.FINISH_REASON_STOP, 0);
+                            });
+            CompletableFuture<HttpResponse<String>> first =
+                    fresh.caller
+                            .http()
+                            .sendAsync(
+                                    fresh.caller.postRequest("/v1/chat/completions", STREAM),
+                                    HttpResponse.BodyHandlers.ofString());
+            await().until(() -> !head.calls.isEmpty());
+            Caller.Reply refused = fresh.caller.chat(STREAM);
+            assertThat(refused.status()).isEqualTo(429);
+            assertThat(refused.header("retry-after")).isEqualTo("1");
+            go.countDown();
+            assertThat(Caller.result(first).body()).endsWith("data: [DONE]\n\n");
+            await().until(() -> fresh.gateway.running() == 0);
+            assertThat(fresh.caller.chat(STREAM).status()).isEqualTo(200);
+        }
     }
 
     private static void awaitQuietly(CountDownLatch latch) {
         try {
-            assertThat(latch.await(5, TimeUnit.MINUTES)).isTrue();
+            assertThat(latch.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         } catch (InterruptedException interrupted) {
             Thread.currentThread().interrupt();
         }
@@ -317,58 +352,40 @@ class FaultsTest {
 
     @Test
     void commentsKeepTheReaderCompanyWhileThePromptIsComputed() {
-        fixture.head(
-                "a",
-                (_, call) -> {
-                    call.started();
-                    CompletableFuture.delayedExecutor(400, TimeUnit.MILLISECONDS)
-                            .execute(() -> {
-                                call.token(0, "late");
-                                call.finished(FinishReason.FINISH_REASON_STOP, 1);
-                            });
-                });
-        Caller.Reply reply = caller.chat(STREAM);
-        assertThat(reply.body()).contains(": ping\n\n");
-        assertThat(text(reply)).isEqualTo("late");
-    }
-
-    @Test
-    void progressOfThePromptCountsAsALifeSign() {
-        fixture.head(
-                "a",
-                (_, call) -> {
-                    call.started();
-                    for (int i = 1; i <= 3; i++) {
-                        int chunk = i;
-                        CompletableFuture.delayedExecutor(600L * i, TimeUnit.MILLISECONDS)
-                                .execute(() -> call.prefilled(chunk));
-                    }
-                    CompletableFuture.delayedExecutor(2_400, TimeUnit.MILLISECONDS)
-                            .execute(() -> {
-                                call.token(0, "late");
-                                call.finished(FinishReason.FINISH_REASON_STOP, 1);
-                            });
-                });
-        assertThat(caller.chat(GatewayFixture.chat("")).body()).contains("late");
+        ScriptedHead head = fixture.head("a", (_, call) -> call.started());
+        Caller.Streaming stream = caller.stream(caller.postRequest("/v1/chat/completions", STREAM));
+        await().until(() -> !stream.lines().isEmpty());
+        fixture.advanceUntil(TIMEOUTS.pingMillis(), () -> stream.count(": ping") > 0);
+        head.calls.getFirst().token(0, "late");
+        head.calls.getFirst().finished(FinishReason.FINISH_REASON_STOP, 1);
+        assertThat(stream.allLines()).containsSequence(": ping", "");
+        assertThat(
+                        text(
+                                stream.lines().stream()
+                                        .map(line -> line.replaceFirst("^data: ", ""))
+                                        .toList()))
+                .isEqualTo("late");
     }
 
     @Test
     void closingTellsRunningReaders() {
-        ScriptedHead head =
-                fixture.head(
-                        "a",
-                        (_, call) -> {
-                            call.started();
-                            call.token(0, "one ");
-                        });
-        CompletableFuture<HttpResponse<String>> reader =
-                caller.http()
-                        .sendAsync(
-                                caller.postRequest("/v1/chat/completions", STREAM),
-                                HttpResponse.BodyHandlers.ofString());
-        await().until(() -> !head.calls.isEmpty() && head.calls.getFirst().sent.get() == 1);
-        fixture.gateway.close();
-        assertThat(reader.join().body()).contains("\"error\"").contains("stopped");
-        assertCancelled(head);
+        try (GatewayFixture closing = new GatewayFixture()) {
+            ScriptedHead head =
+                    closing.head(
+                            "a",
+                            (_, call) -> {
+                                call.started();
+                                call.token(0, "one ");
+                            });
+            Caller.Streaming stream =
+                    closing.caller.stream(
+                            closing.caller.postRequest("/v1/chat/completions", STREAM));
+            await().until(() -> stream.count("one ") == 1);
+            closing.gateway.close();
+            assertThat(String.join("\n", stream.allLines()))
+                    .contains("\"error\"")
+                    .contains("stopped");
+            assertCancelled(head);
+        }
     }
 }

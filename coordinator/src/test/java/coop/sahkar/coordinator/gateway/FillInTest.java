@@ -11,7 +11,9 @@ import tools.jackson.databind.JsonNode;
 class FillInTest {
     private static final String CODE = "\"prompt\":\"a = <|fim_suffix|>\",\"suffix\":\"; b\"";
 
+    /** Not shared: the gateway caches the control tokens of a model, which differ between tests. */
     private final GatewayFixture fixture = new GatewayFixture();
+
     private final Caller caller = fixture.caller;
     private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("1"));
 

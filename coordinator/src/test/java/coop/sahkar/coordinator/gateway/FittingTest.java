@@ -4,19 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.v1.ChatMessage;
 import java.util.List;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** What is too long for a model, at Ollama's paths. A character is a token here. */
 class FittingTest {
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
     private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("Fine"));
-
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
 
     private static String chat(int turns, String more) {
         StringBuilder messages =

@@ -1,42 +1,113 @@
 package coop.sahkar.coordinator.gateway;
 
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.extension.AfterAllCallback;
+import org.junit.jupiter.api.extension.AfterEachCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
 
-/** A gateway in front of scripted heads, with little patience. */
+/**
+ * A gateway in front of scripted heads. Its clock is paused, so no timeout fires and no keep-alive
+ * is sent until the test advances it. Failure detectors are stretched, because those inside gRPC
+ * and Armeria run on real time.
+ */
 final class GatewayFixture implements AutoCloseable {
-    /** Waits short enough for tests, but no busy machine is silent for long enough to be lost. */
-    static final Patience SHORT =
-            new Patience(60_000, 60_000, 5_000, 1_500, 5_000, 700, 20, 100, 300, 200);
+    /** The default timeouts, except that closing does not wait for running generations. */
+    static final Patience TIMEOUTS = withDrain(1);
 
-    /** For tests of heads that are silent, and of readers that take nothing. */
-    static final Patience HASTY =
-            new Patience(1_000, 500, 2_000, 1_500, 5_000, 700, 20, 100, 300, 200);
+    /** The interval at which a generation checks its timeouts. */
+    static final Duration TICK = Duration.ofMillis(TIMEOUTS.tickMillis());
 
-    final ScriptedPool pool = new ScriptedPool();
+    /** A free loopback port and {@link #TIMEOUTS}. */
+    static final GatewayOptions OPTIONS =
+            GatewayOptions.defaults().at("127.0.0.1", 0).with(TIMEOUTS);
+
+    /**
+     * One server for all tests of a class, reset after each test. Register it as a static
+     * extension. Metrics, the admission rate behind {@code Retry-After} and the cache of
+     * fill-in-middle tokens are not reset, so tests of those start their own server.
+     */
+    static final class Shared implements AfterEachCallback, AfterAllCallback {
+        private final GatewayOptions options;
+        private @Nullable GatewayFixture fixture;
+
+        Shared() {
+            this(OPTIONS);
+        }
+
+        Shared(GatewayOptions options) {
+            this.options = options;
+        }
+
+        GatewayFixture get() {
+            if (fixture == null) {
+                fixture = new GatewayFixture(options);
+            }
+            return fixture;
+        }
+
+        @Override
+        public void afterEach(ExtensionContext context) {
+            if (fixture == null) {
+                return;
+            }
+            if (context.getExecutionException().isEmpty() && fixture.idle()) {
+                fixture.reset();
+            } else {
+                // A leftover generation would be counted in the next test.
+                afterAll(context);
+            }
+        }
+
+        @Override
+        public void afterAll(ExtensionContext context) {
+            if (fixture != null) {
+                fixture.close();
+                fixture = null;
+            }
+        }
+    }
+
+    final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+    final ScriptedPool pool = new ScriptedPool(time);
     final Gateway gateway;
     final Caller caller;
+
+    /** They outlive a reset, so that no new head gets the port of a cached channel. */
     private final List<ScriptedHead> heads = new ArrayList<>();
 
     GatewayFixture() {
-        this(SHORT);
-    }
-
-    GatewayFixture(Patience patience) {
-        this(GatewayOptions.defaults().at("127.0.0.1", 0).with(patience));
-    }
-
-    /**
-     * @param aliases what models are also called
-     */
-    GatewayFixture(Map<String, String> aliases) {
-        this(GatewayOptions.defaults().at("127.0.0.1", 0).with(SHORT).withAliases(aliases));
+        this(OPTIONS);
     }
 
     GatewayFixture(GatewayOptions options) {
         gateway = Gateway.start(pool, options);
         caller = new Caller(gateway.url());
+        time.awaitScheduled(1); // PoolWatch has taken its first snapshot
+    }
+
+    /** The default timeouts with another drain time, which is real time. */
+    static Patience withDrain(int drainMillis) {
+        Patience defaults = Patience.DEFAULT;
+        return new Patience(
+                defaults.firstTokenMillis(),
+                defaults.nextTokenMillis(),
+                defaults.slowReaderMillis(),
+                defaults.spareMillis(),
+                defaults.healingMillis(),
+                defaults.returnMillis(),
+                defaults.pauseMillis(),
+                defaults.pingMillis(),
+                defaults.headersMillis(),
+                drainMillis);
     }
 
     ScriptedHead head(String worker, ScriptedHead.Script script) {
@@ -54,6 +125,56 @@ final class GatewayFixture implements AutoCloseable {
                 .formatted(ScriptedPool.NAME, more);
     }
 
+    /** Moves the clock in one step. */
+    void jump(long millis) {
+        time.jump(Duration.ofMillis(millis));
+    }
+
+    /**
+     * Advances the clock by {@code millis}, then tick by tick until the condition holds. For
+     * intervals whose start an HTTP client cannot observe.
+     */
+    void advanceUntil(long millis, BooleanSupplier condition) {
+        time.advance(Duration.ofMillis(millis));
+        await().until(() -> {
+            if (condition.getAsBoolean()) {
+                return true;
+            }
+            time.advance(TICK);
+            return false;
+        });
+    }
+
+    /** Waits until the only generation, which has sent no probe, has scheduled a retry. */
+    void awaitRetry() {
+        time.awaitScheduled(3); // PoolWatch's tick, the generation's tick and the retry
+    }
+
+    /** Lets the head fill all buffers, then runs out the timeout of a client that does not read. */
+    void timeOutSlowClient(ScriptedHead head) {
+        await().until(() -> !head.calls.isEmpty());
+        ScriptedHead.Call call = head.calls.getFirst();
+        AtomicInteger before = new AtomicInteger();
+        await().until(() -> {
+            int sent = call.sent.get();
+            return sent > 0 && before.getAndSet(sent) == sent;
+        });
+        await().until(() -> {
+            jump(time.stretch(TIMEOUTS.slowReaderMillis()) + 1);
+            return call.cancelled.getCount() == 0;
+        });
+    }
+
+    private boolean idle() {
+        return gateway.running() == 0 && gateway.waiting() == 0;
+    }
+
+    private void reset() {
+        pool.reset();
+        // Expires rate limits, daily quotas, stored responses and resumable streams.
+        time.jump(Duration.ofDays(1));
+    }
+
     @Override
     public void close() {
         caller.close();
@@ -61,5 +182,6 @@ final class GatewayFixture implements AutoCloseable {
         for (ScriptedHead head : heads) {
             head.close();
         }
+        time.close();
     }
 }

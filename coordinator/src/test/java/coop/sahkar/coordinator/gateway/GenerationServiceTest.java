@@ -11,22 +11,26 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Context;
 import io.grpc.ManagedChannel;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Generation.Generate on the gateway's port. */
 class GenerationServiceTest {
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final ManagedChannel channel =
             NettyChannelBuilder.forAddress("127.0.0.1", fixture.gateway.port())
                     .usePlaintext()
@@ -37,7 +41,6 @@ class GenerationServiceTest {
     @AfterEach
     void close() {
         channel.shutdownNow();
-        fixture.close();
     }
 
     private static GenerateRequest request() {
@@ -197,20 +200,22 @@ class GenerationServiceTest {
         try (Context.CancellableContext context = Context.current().withCancellation()) {
             context.run(() -> assertThat(stub.generate(request()).next().hasStarted()).isTrue());
         }
-        await().atMost(5, TimeUnit.MINUTES)
-                .until(() -> head.calls.getFirst().cancelled.getCount() == 0);
+        await().until(() -> head.calls.getFirst().cancelled.getCount() == 0);
         await().until(() -> fixture.gateway.running() == 0);
     }
 
     @Test
     void theCallersDeadlineEndsIt() {
         ScriptedHead head = fixture.head("a", (_, call) -> call.started());
-        Iterator<GenerationEvent> events =
-                stub.withDeadlineAfter(300, TimeUnit.MILLISECONDS).generate(request());
+        Duration deadline = TestDefaults.HANG.multipliedBy(2);
+        Iterator<GenerationEvent> events = stub.withDeadlineAfter(deadline).generate(request());
         assertThat(events.next().hasStarted()).isTrue();
-        assertThat(end(events)).contains("DEADLINE_EXCEEDED");
-        await().atMost(5, TimeUnit.MINUTES)
-                .until(() -> head.calls.getFirst().cancelled.getCount() == 0);
+        // The gateway's deadline differs from the client's by the real time in transit.
+        fixture.time.jump(deadline.minus(TestDefaults.HANG));
+        assertThat(fixture.gateway.running()).isEqualTo(1);
+        fixture.time.jump(deadline);
+        assertThat(end(events)).isEqualTo(ProblemCode.PROBLEM_CODE_DEADLINE_EXCEEDED.name());
+        await().until(() -> head.calls.getFirst().cancelled.getCount() == 0);
     }
 
     @Test
@@ -231,8 +236,7 @@ class GenerationServiceTest {
                         });
         Iterator<GenerationEvent> events = stub.generate(request());
         assertThat(events.next().hasStarted()).isTrue();
-        await().atMost(5, TimeUnit.MINUTES)
-                .until(() -> head.calls.getFirst().cancelled.getCount() == 0);
+        fixture.timeOutSlowClient(head);
         assertThat(head.calls.getFirst().sent.get()).isPositive().isLessThan(200);
     }
 }

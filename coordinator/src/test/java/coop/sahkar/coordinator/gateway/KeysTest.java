@@ -17,6 +17,7 @@ import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.RevokeKeyRequest;
 import coop.sahkar.proto.v1.SetPolicyRequest;
 import coop.sahkar.proto.v1.UsageRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -25,20 +26,23 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.AbstractStub;
 import io.grpc.stub.MetadataUtils;
 import java.net.http.HttpRequest;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Keys and limits as callers meet them, over HTTP and gRPC. */
 class KeysTest {
     private static final Metadata.Key<String> AUTHORIZATION =
             Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
 
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final ManagedChannel channel =
             NettyChannelBuilder.forAddress("127.0.0.1", fixture.gateway.port())
                     .usePlaintext()
@@ -52,7 +56,6 @@ class KeysTest {
     @AfterEach
     void close() {
         channel.shutdownNow();
-        fixture.close();
     }
 
     @Test
@@ -120,9 +123,9 @@ class KeysTest {
         assertThat(refused.json().get("error").get("code").stringValue())
                 .isEqualTo("rate_limit_exceeded");
         int seconds = Integer.parseInt(refused.header("retry-after"));
-        fixture.pool.millis.addAndGet((seconds - 2) * 1_000L);
+        fixture.jump((seconds - 2) * 1_000L);
         assertThat(chat(key, "").status()).isEqualTo(429);
-        fixture.pool.millis.addAndGet(2_000L);
+        fixture.jump(2_000L);
         assertThat(chat(key, "").status()).isEqualTo(200);
         assertThat(chat("none", "").header("x-ratelimit-limit-requests")).isEmpty();
     }
@@ -134,7 +137,7 @@ class KeysTest {
         set("tiers.member.tokens_per_day", Integer.toString(2 * used + 50));
         chat(key, ",\"max_tokens\":20");
         chat(key, ",\"max_tokens\":20");
-        await().atMost(Duration.ofMinutes(5)).until(() -> tokensToday(key) == 2L * used);
+        await().until(() -> tokensToday(key) == 2L * used);
         Caller.Reply refused = chat(key, ",\"max_tokens\":49");
         assertThat(refused.status()).isEqualTo(429);
         assertThat(refused.header("x-should-retry")).isEqualTo("false");
@@ -147,7 +150,7 @@ class KeysTest {
         set("tiers.member.concurrent_sessions", "2");
         assertThat(chat(key, ",\"n\":2").status()).isEqualTo(200);
         int used = ScriptedHead.PROMPT_TOKENS + 2 * 2;
-        await().atMost(Duration.ofMinutes(5)).until(() -> tokensToday(key) == used);
+        await().until(() -> tokensToday(key) == used);
         assertThat(chat(key, ",\"n\":3").status())
                 .as("more than ever, but nobody else")
                 .isEqualTo(200);
@@ -167,20 +170,19 @@ class KeysTest {
                     running.countDown();
                     Thread.ofVirtual()
                             .start(() -> {
-                                await().atMost(Duration.ofMinutes(5))
-                                        .until(() -> go.getCount() == 0);
+                                await().until(() -> go.getCount() == 0);
                                 call.token(0, "Hello");
                                 call.finished(FinishReason.FINISH_REASON_STOP, 1);
                             });
                 });
         Thread first = Thread.ofVirtual().start(() -> chat(key, ""));
-        running.await();
+        assertThat(running.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         assertThat(chat(key, "").json().get("error").get("message").stringValue())
                 .contains("1 answers at once");
         assertThat(chat("none", ",\"max_tokens\":0").status()).isEqualTo(400);
         go.countDown();
-        first.join();
-        await().atMost(Duration.ofMinutes(5)).until(() -> chat(key, "").status() == 200);
+        assertThat(first.join(TestDefaults.HANG)).isTrue();
+        await().until(() -> chat(key, "").status() == 200);
     }
 
     @Test

@@ -7,22 +7,19 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
 
 /** The routes and fields that llama-server has beside OpenAI's. */
 class LlamaServerTest {
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
     private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("A ", "worker"));
-
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
 
     private SamplingMessage sampling() {
         return head.requests.getLast().getRequest().getSampling();

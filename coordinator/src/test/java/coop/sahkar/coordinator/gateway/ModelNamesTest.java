@@ -4,21 +4,21 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
 import java.util.Map;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** What a model may be called. */
 class ModelNamesTest {
-    private final GatewayFixture fixture =
-            new GatewayFixture(Map.of("claude-*", ScriptedPool.NAME, "gpt-5", ScriptedPool.MODEL));
+    @RegisterExtension
+    static final GatewayFixture.Shared SERVER =
+            new GatewayFixture.Shared(
+                    GatewayFixture.OPTIONS.withAliases(
+                            Map.of("claude-*", ScriptedPool.NAME, "gpt-5", ScriptedPool.MODEL)));
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
 
     @ParameterizedTest
     @ValueSource(

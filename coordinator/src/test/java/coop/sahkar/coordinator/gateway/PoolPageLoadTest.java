@@ -21,15 +21,14 @@ import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 
 /**
  * Browsers that show the page of a large pool, a hundred or, in the campaign, a thousand. Each
- * hears of every change, and asks for its machines as often as the page does. Prints what that
- * costs.
+ * hears of every change, and asks for its machines as often as the page does. The campaign runs in
+ * real time and prints what that costs.
  */
 class PoolPageLoadTest {
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
@@ -42,6 +41,9 @@ class PoolPageLoadTest {
     /** The page asks for machines every ten seconds. */
     private static final int CHANGES_A_QUESTION = 10_000 / PoolWatch.LOOK_MILLIS;
 
+    /** With nothing to read for this long, the clock moves on to the next snapshot. */
+    private static final int IDLE_MILLIS = 50;
+
     @Test
     void howeverManyWatchThePoolIsLookedAtOnce() throws Exception {
         AtomicInteger looks = new AtomicInteger();
@@ -50,16 +52,22 @@ class PoolPageLoadTest {
                 Selector selector = Selector.open()) {
             fixture.pool.status =
                     _ -> large.toBuilder().setRunning(looks.incrementAndGet()).build();
-            long begun = System.nanoTime();
+            fixture.jump(PoolWatch.LOOK_MILLIS); // the snapshot of the small pool expires
+            if (CAMPAIGN) {
+                fixture.time.resume();
+            }
+            long begun = fixture.time.monotonicMillis();
             List<Browser> browsers = new ArrayList<>();
             for (int i = 0; i < BROWSERS; i++) {
                 browsers.add(new Browser(selector, fixture.gateway.port()));
             }
-            read(selector, browsers, CHANGES / 2);
+            read(fixture, selector, browsers, CHANGES / 2);
             Cost before = Cost.now(browsers);
-            read(selector, browsers, CHANGES);
-            Cost.now(browsers).print(before);
-            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - begun);
+            read(fixture, selector, browsers, CHANGES);
+            if (CAMPAIGN) {
+                Cost.now(browsers).print(before);
+            }
+            long millis = fixture.time.monotonicMillis() - begun;
             assertThat(looks.get())
                     .as("looks at the pool in %d ms", millis)
                     .isLessThanOrEqualTo((int) (2 * (millis / PoolWatch.LOOK_MILLIS + 2)));
@@ -89,15 +97,24 @@ class PoolPageLoadTest {
     }
 
     /** Reads until every browser has heard of so many changes. */
-    private static void read(Selector selector, List<Browser> browsers, int changes)
+    private static void read(
+            GatewayFixture fixture, Selector selector, List<Browser> browsers, int changes)
             throws IOException {
         ByteBuffer buffer = ByteBuffer.allocateDirect(256 * 1024);
         while (browsers.stream().anyMatch(browser -> browser.heard < changes)) {
-            selector.select(key -> {
-                if (key.attachment() instanceof Line line) {
-                    line.read(buffer);
-                }
-            });
+            int ready =
+                    selector.select(
+                            key -> {
+                                if (key.attachment() instanceof Line line) {
+                                    line.read(buffer);
+                                }
+                            },
+                            IDLE_MILLIS);
+            if (ready == 0
+                    && !CAMPAIGN
+                    && browsers.stream().allMatch(browser -> browser.heard > 0)) {
+                fixture.jump(PoolWatch.LOOK_MILLIS);
+            }
         }
     }
 

@@ -1,13 +1,11 @@
 package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.page.Sight;
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
 import java.net.http.HttpRequest;
-import java.net.http.HttpResponse;
-import java.nio.charset.StandardCharsets;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import tools.jackson.databind.JsonNode;
 
@@ -49,17 +47,15 @@ class PoolRoutesTest {
     }
 
     @Test
-    void whoWatchesHearsHowThePoolIsAndThatItChanged() throws Exception {
+    void whoWatchesHearsHowThePoolIsAndThatItChanged() {
         try (GatewayFixture fixture = seen(Sight.POOL)) {
             HttpRequest request = fixture.caller.request("/v1/pool/events").build();
-            var response =
-                    fixture.caller.http().send(request, HttpResponse.BodyHandlers.ofInputStream());
-            try (var lines =
-                    new BufferedReader(
-                            new InputStreamReader(response.body(), StandardCharsets.UTF_8))) {
-                assertThat(next(lines).get("led").booleanValue()).isTrue();
+            try (Caller.Streaming events = fixture.caller.stream(request)) {
+                await().until(() -> snapshots(events).size() == 1);
+                assertThat(snapshots(events).getFirst().get("led").booleanValue()).isTrue();
                 fixture.pool.ready = false;
-                assertThat(next(lines).get("led").booleanValue()).isFalse();
+                fixture.advanceUntil(PoolWatch.LOOK_MILLIS, () -> snapshots(events).size() > 1);
+                assertThat(snapshots(events).get(1).get("led").booleanValue()).isFalse();
             }
         }
     }
@@ -77,12 +73,11 @@ class PoolRoutesTest {
         }
     }
 
-    private static JsonNode next(BufferedReader lines) throws Exception {
-        String line = lines.readLine();
-        while (line != null && !line.startsWith("data: ")) {
-            line = lines.readLine();
-        }
-        return Caller.JSON.readTree(String.valueOf(line).substring("data: ".length()));
+    private static List<JsonNode> snapshots(Caller.Streaming events) {
+        return events.lines().stream()
+                .filter(line -> line.startsWith("data: "))
+                .map(line -> Caller.JSON.readTree(line.substring("data: ".length())))
+                .toList();
     }
 
     private static Caller.Reply keyed(GatewayFixture fixture, String path) {
@@ -94,10 +89,6 @@ class PoolRoutesTest {
     }
 
     private static GatewayFixture seen(Sight visitors) {
-        return new GatewayFixture(
-                GatewayOptions.defaults()
-                        .at("127.0.0.1", 0)
-                        .with(GatewayFixture.SHORT)
-                        .withVisitors(visitors));
+        return new GatewayFixture(GatewayFixture.OPTIONS.withVisitors(visitors));
     }
 }

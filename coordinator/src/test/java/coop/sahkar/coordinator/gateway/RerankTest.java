@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.proto.v1.FinishReason;
 import java.util.List;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
@@ -15,13 +15,10 @@ import tools.jackson.databind.JsonNode;
 class RerankTest {
     private static final double MOST_OFF = 1e-5;
 
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final Caller caller = fixture.caller;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     private Caller.Reply ranked(String path, String more) {
         return caller.post(path, "{\"model\":\"%s\",%s}".formatted(ScriptedPool.NAME, more));

@@ -6,8 +6,8 @@ import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.FinishReason;
 import java.util.List;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import tools.jackson.databind.JsonNode;
 
 /** Functions in {@code /v1/responses}. */
@@ -17,13 +17,10 @@ class ResponseToolsTest {
             ",\"tools\":[{\"type\":\"function\",\"name\":\"add\",\"description\":\"Adds.\","
                     + "\"parameters\":{\"type\":\"object\",\"properties\":{\"a\":{\"type\":\"integer\"}}},\"strict\":true}]";
 
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final Caller caller = fixture.caller;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     private static String body(String input, String more) {
         return "{\"model\":\"%s\",\"input\":%s%s}".formatted(ScriptedPool.NAME, input, more);

@@ -7,8 +7,8 @@ import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.net.http.HttpRequest;
 import java.util.List;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
@@ -18,13 +18,10 @@ import tools.jackson.databind.node.ArrayNode;
 class ResponsesTest {
     private static final String PATH = "/v1/responses";
 
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final Caller caller = fixture.caller;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     private static String body(String more) {
         return "{\"model\":\"%s\",\"input\":\"What is a worker?\"%s}"

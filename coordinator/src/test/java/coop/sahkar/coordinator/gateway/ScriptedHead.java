@@ -12,6 +12,8 @@ import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.GenerationFailed;
 import coop.sahkar.proto.v1.HeadGrpc;
+import coop.sahkar.proto.v1.HeadProbe;
+import coop.sahkar.proto.v1.HeadProbeAnswer;
 import coop.sahkar.proto.v1.Prefilled;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.RunRequest;
@@ -203,6 +205,10 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
 
     final List<TokenizeRequest> tokenized = new CopyOnWriteArrayList<>();
     final List<Call> calls = new CopyOnWriteArrayList<>();
+
+    /** Leaves probes unanswered, as a stopped process does. */
+    volatile boolean frozen;
+
     private final Server server;
     private volatile Script script;
 
@@ -247,6 +253,13 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         requests.add(request);
         calls.add(call);
         script.play(request, call);
+    }
+
+    @Override
+    public void probe(HeadProbe request, StreamObserver<HeadProbeAnswer> observer) {
+        if (!frozen) {
+            super.probe(request, observer);
+        }
     }
 
     /** Each character is a token here, its number the code, and so is each of {@link #markup}. */

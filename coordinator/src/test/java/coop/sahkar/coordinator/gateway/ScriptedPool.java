@@ -23,6 +23,7 @@ import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SignedTicket;
@@ -39,7 +40,6 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CopyOnWriteArraySet;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 
@@ -47,7 +47,7 @@ import org.jspecify.annotations.Nullable;
  * A pool of scripted heads, each a route of its own; the first that need not be avoided is drawn.
  */
 final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
-    private final RepairLog repairLog = new RepairLog(() -> 0);
+    private volatile RepairLog repairLog;
 
     static final String NAME = "tiny-Q8_0";
     static final String MODEL = NAME + "@" + "0123456789abcdef".repeat(4);
@@ -73,14 +73,8 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     static final String HOST_KEY = KeyText.PREFIX + "0".repeat(48);
 
     final FakeLog log = new FakeLog();
-    final AtomicLong millis = new AtomicLong(1_000_000);
-    private final LocalAllowances allowances = new LocalAllowances(log, millis::get, millis::get);
-    private final Gate gate =
-            new Gate(
-                    new Doorkeeper(log, KeyText.hash(HOST_KEY)),
-                    allowances,
-                    new AccountDesk(log, new Random(1), millis::get),
-                    () -> Optional.of(allowances.used()));
+    private final Time time;
+    private final Gate gate;
 
     final CountingDesk usage = new CountingDesk();
     final Map<String, String> endpoints = new LinkedHashMap<>();
@@ -92,19 +86,59 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     /** Signs tickets; without it nobody can. */
     volatile @Nullable KeyPair signer;
 
-    volatile Prospect prospect = Prospect.NONE;
-    volatile boolean ready = true;
-    volatile int most = 8;
+    volatile Prospect prospect;
+    volatile boolean ready;
+    volatile int most;
     volatile int mostWaiting;
-    volatile int waitMillis = 10_000;
+    volatile int waitMillis;
     volatile int restMillis;
     volatile long goneAtMillis;
 
     /** What its models are called. */
-    volatile List<String> names = List.of(NAME);
+    volatile List<String> names;
 
     /** Makes another status of the usual one. */
-    volatile UnaryOperator<PoolStatus> status = UnaryOperator.identity();
+    volatile UnaryOperator<PoolStatus> status;
+
+    ScriptedPool(Time time) {
+        this.time = time;
+        LocalAllowances allowances =
+                new LocalAllowances(log, time::monotonicMillis, time::unixMillis);
+        this.gate =
+                new Gate(
+                        new Doorkeeper(log, KeyText.hash(HOST_KEY)),
+                        allowances,
+                        new AccountDesk(log, new Random(1), time::unixMillis),
+                        () -> Optional.of(allowances.used()));
+        reset();
+    }
+
+    /** Forgets all heads, accounts and recorded calls, and restores the initial settings. */
+    synchronized void reset() {
+        log.reset();
+        usage.reset();
+        repairLog = new RepairLog(() -> 0);
+        endpoints.clear();
+        draws.clear();
+        released.clear();
+        gone.clear();
+        refusal = null;
+        signer = null;
+        prospect = Prospect.NONE;
+        ready = true;
+        most = 8;
+        mostWaiting = 0;
+        waitMillis = 10_000;
+        restMillis = 0;
+        goneAtMillis = 0;
+        names = List.of(NAME);
+        status = UnaryOperator.identity();
+    }
+
+    @Override
+    public Time time() {
+        return time;
+    }
 
     @Override
     public UsageDesk usage() {
@@ -231,7 +265,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     public @Nullable Ticket ticketOf(SignedTicket signed) {
         KeyPair key = signer;
         return key != null
-                        && Tickets.open(signed, _ -> key.getPublic(), millis.get())
+                        && Tickets.open(signed, _ -> key.getPublic(), time.unixMillis())
                                 instanceof Tickets.Valid(SealedTicket sealed)
                 ? sealed.ticket()
                 : null;

@@ -12,10 +12,11 @@ import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.coordinator.limits.Wish;
 import coop.sahkar.coordinator.state.Command.Setting;
 import coop.sahkar.governance.AccountBook;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.TakeRequest;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -24,10 +25,10 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.http.HttpRequest;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
 import org.assertj.core.api.Assertions;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -36,11 +37,13 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Three coordinators with their gateways: a limit is the same whichever of them is asked. */
 class SharedLimitsTest {
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
+
     private static final int COORDINATORS = 3;
 
     @TempDir private Path folder = Path.of("");
 
+    private final ManualTime time =
+            new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR).resume();
     private final List<Coordinator> coordinators = new ArrayList<>();
     private final List<Gateway> gateways = new ArrayList<>();
     private final List<Caller> callers = new ArrayList<>();
@@ -54,11 +57,9 @@ class SharedLimitsTest {
             CoordinatorOptions options =
                     CoordinatorOptions.single("c" + i, folder.resolve("c" + i))
                             .withRaft("127.0.0.1", FreePort.pick())
-                            .withAdvertised(List.of(address))
-                            .withStartTimeout(60_000);
+                            .withAdvertised(List.of(address));
             Coordinator coordinator =
-                    Coordinator.start(
-                            first.isEmpty() ? options : options.joining(first), Time.system());
+                    Coordinator.start(first.isEmpty() ? options : options.joining(first), time);
             coordinators.add(coordinator);
             gateways.add(
                     Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", port)));
@@ -70,9 +71,11 @@ class SharedLimitsTest {
 
     @AfterEach
     void stop() {
+        time.resume();
         callers.forEach(Caller::close);
         gateways.forEach(Gateway::close);
         coordinators.forEach(Coordinator::close);
+        time.close();
     }
 
     @Test
@@ -86,23 +89,17 @@ class SharedLimitsTest {
                 List.of(new Setting("tiers.member.requests_per_minute", "12")),
                 List.of());
         awaitThatAllAskTheLeader();
-        await().atMost(PATIENCE)
-                .untilAsserted(() -> {
-                    String name = "asha-" + UUID.randomUUID();
-                    String key = desk.create(operator, name, "", "", "").secret();
-                    awaitThatAllKnowTheAccounts();
-                    assertThat(let(key)).isEqualTo(12);
-                });
+        String key = desk.create(operator, "asha", "", "", "").secret();
+        awaitThatAllKnowTheAccounts();
+        time.pause(); // all requests fall into one rate window
+        assertThat(let(key)).isEqualTo(12);
         assertThat(coordinators.stream().filter(c -> c.gate().used().get().isPresent()))
                 .as("who counts")
                 .hasSize(1);
         aStrangerMayNot();
     }
 
-    /**
-     * How many of 36 requests are let in. Who gets no answer from the leader in time counts for
-     * itself, by design: on a busy machine a first try may show that.
-     */
+    /** How many of 36 requests are admitted. */
     private int let(String key) {
         int passed = 0;
         for (int i = 0; i < 36; i++) {
@@ -115,8 +112,7 @@ class SharedLimitsTest {
 
     private void awaitThatAllKnowTheAccounts() {
         for (Coordinator coordinator : coordinators) {
-            await().atMost(PATIENCE)
-                    .until(() -> accounts(coordinator).equals(accounts(coordinators.getFirst())));
+            await().until(() -> accounts(coordinator).equals(accounts(coordinators.getFirst())));
         }
     }
 
@@ -128,15 +124,18 @@ class SharedLimitsTest {
     private void awaitThatAllAskTheLeader() {
         for (Coordinator coordinator : coordinators) {
             String account = "warm-" + coordinator.id();
-            await().atMost(PATIENCE)
-                    .until(() -> {
-                        String id = UUID.randomUUID().toString();
-                        coordinator.gate().allowances().take(new Wish(id, account, 0, 0)).join();
-                        return coordinators.stream()
-                                .flatMap(c -> c.gate().used().get().stream())
-                                .flatMap(List::stream)
-                                .anyMatch(used -> used.account().equals(account));
-                    });
+            await().until(() -> {
+                String id = UUID.randomUUID().toString();
+                coordinator
+                        .gate()
+                        .allowances()
+                        .take(new Wish(id, account, 0, 0))
+                        .get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
+                return coordinators.stream()
+                        .flatMap(c -> c.gate().used().get().stream())
+                        .flatMap(List::stream)
+                        .anyMatch(used -> used.account().equals(account));
+            });
         }
     }
 
@@ -151,7 +150,7 @@ class SharedLimitsTest {
                             .setPass(
                                     CoordinatorPass.newBuilder()
                                             .setKeyId(aTicketKey())
-                                            .setUntilMillis(System.currentTimeMillis() + 1000))
+                                            .setUntilMillis(time.unixMillis() + 1000))
                             .setId("x")
                             .setAccount("y")
                             .build();

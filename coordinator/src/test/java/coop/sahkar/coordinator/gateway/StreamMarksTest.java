@@ -11,11 +11,13 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.ResumePoint;
 import coop.sahkar.proto.v1.StreamMark;
 import coop.sahkar.proto.v1.StreamPlace;
+import coop.sahkar.testing.ManualTime;
 import java.security.GeneralSecurityException;
 import java.security.KeyPairGenerator;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.Base64;
 import java.util.List;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -31,10 +33,11 @@ class StreamMarksTest {
     private static final StreamPlace PLACE =
             StreamPlace.newBuilder().setBytes(12).setTokens(4).setAgeTenths(50).build();
 
-    private final ScriptedPool pool = new ScriptedPool();
-    private final GenerationRunner runner = new GenerationRunner(pool, GatewayFixture.SHORT);
-    private final AtomicLong millis = new AtomicLong(BEGUN + 5_000);
-    private final StreamMarks marks = new StreamMarks(runner, millis::get);
+    private final ManualTime time = new ManualTime(Instant.ofEpochMilli(BEGUN + 5_000), 1);
+    private final ScriptedPool pool = new ScriptedPool(time);
+    private final GenerationRunner runner = new GenerationRunner(pool, GatewayFixture.TIMEOUTS);
+
+    private final StreamMarks marks = new StreamMarks(runner, time::unixMillis);
 
     @BeforeEach
     void sign() throws GeneralSecurityException {
@@ -44,6 +47,7 @@ class StreamMarksTest {
     @AfterEach
     void close() {
         runner.close();
+        time.close();
     }
 
     @Test
@@ -63,13 +67,13 @@ class StreamMarksTest {
         String mark = mark("caller");
         int before = 0;
         for (long after : List.of(0L, 500L, 5_000L, GatewayLimits.MARK_MILLIS)) {
-            millis.set(BEGUN + 5_000 + after);
+            time.advance(Duration.ofMillis(BEGUN + 5_000 + after - time.unixMillis()));
             StreamMarks.Found found = marks.find(ASKED, mark, StreamMarks.of(PLACE));
             assertThat(found).as("after %d ms", after).isNotNull();
             assertThat(found.resume().getAttempt()).isGreaterThan(before);
             before = found.resume().getAttempt();
         }
-        millis.addAndGet(100);
+        time.advance(Duration.ofMillis(100));
         assertThat(marks.find(ASKED, mark, StreamMarks.of(PLACE))).isNull();
     }
 

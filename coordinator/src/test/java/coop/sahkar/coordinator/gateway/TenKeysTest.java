@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -27,36 +28,36 @@ class TenKeysTest {
     private static final int TIMES = CAMPAIGN ? 10 : 4;
     private static final int MINUTES = 2;
 
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
 
     /** With 25 requests a minute; or with 234 tokens, of which each request uses 9. */
     @ParameterizedTest
     @CsvSource({"25, 0", "0, 234"})
     void whatPassesIsTheLimit(int requests, int tokens) {
-        try (fixture) {
-            fixture.head("w1", ScriptedHead.saying("Hello", " there"));
-            Tier tier = new Tier(Access.MEMBER, requests, tokens, 0, 0, 0);
-            fixture.pool.log.propose(
-                    new SetAccess(new Access(false, new TreeMap<>(Map.of(tier.name(), tier)))));
-            List<String> keys = keys();
-            int perMinute = requests > 0 ? requests : tokens / (ScriptedHead.PROMPT_TOKENS + 2);
-            long begin = fixture.pool.millis.get();
-            int[] passed = new int[KEYS];
-            int asked = MINUTES * perMinute * TIMES;
-            for (int i = 0; i < asked; i++) {
-                fixture.pool.millis.set(begin + i * 60_000L / perMinute / TIMES);
-                for (int key = 0; key < KEYS; key++) {
-                    if ((i + key) % 5 == 0) { // five requests at once, at another time each
-                        passed[key] += burst(keys.get(key));
-                    }
+        fixture.head("w1", ScriptedHead.saying("Hello", " there"));
+        Tier tier = new Tier(Access.MEMBER, requests, tokens, 0, 0, 0);
+        fixture.pool.log.propose(
+                new SetAccess(new Access(false, new TreeMap<>(Map.of(tier.name(), tier)))));
+        List<String> keys = keys();
+        int perMinute = requests > 0 ? requests : tokens / (ScriptedHead.PROMPT_TOKENS + 2);
+        long begin = fixture.time.unixMillis();
+        int[] passed = new int[KEYS];
+        int asked = MINUTES * perMinute * TIMES;
+        for (int i = 0; i < asked; i++) {
+            fixture.jump(begin + i * 60_000L / perMinute / TIMES - fixture.time.unixMillis());
+            for (int key = 0; key < KEYS; key++) {
+                if ((i + key) % 5 == 0) { // five requests at once, at another time each
+                    passed[key] += burst(keys.get(key));
                 }
             }
-            for (int key = 0; key < KEYS; key++) {
-                assertThat(passed[key])
-                        .isBetween(MINUTES * perMinute * 98 / 100, MINUTES * perMinute * 102 / 100);
-            }
-            comesBackInTime(keys.getFirst());
         }
+        for (int key = 0; key < KEYS; key++) {
+            assertThat(passed[key])
+                    .isBetween(MINUTES * perMinute * 98 / 100, MINUTES * perMinute * 102 / 100);
+        }
+        comesBackInTime(keys.getFirst());
     }
 
     private int burst(String key) {
@@ -76,7 +77,7 @@ class TenKeysTest {
         }
         int seconds = Integer.parseInt(reply.header("retry-after"));
         assertThat(seconds).isBetween(1, 61);
-        fixture.pool.millis.addAndGet(seconds * 1_000L);
+        fixture.jump(seconds * 1_000L);
         assertThat(chat(key).status()).isEqualTo(200);
     }
 

@@ -8,8 +8,8 @@ import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.proto.v1.ThoughtMarks;
 import java.util.Objects;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -21,7 +21,9 @@ class ThoughtsTest {
         "<thi", "nk>\nI add", ".</th", "ink>\n\nIt is ", "five."
     };
 
-    private final GatewayFixture fixture = new GatewayFixture();
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
+
+    private final GatewayFixture fixture = SERVER.get();
     private final Caller caller = fixture.caller;
     private final ScriptedHead head =
             fixture.head(
@@ -33,11 +35,6 @@ class ThoughtsTest {
                         }
                         call.finished(FinishReason.FINISH_REASON_STOP, WORDS.length);
                     });
-
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
 
     private JsonNode ask(String path, String more) {
         String body = path.equals("/v1/responses") ? asResponse(more) : GatewayFixture.chat(more);

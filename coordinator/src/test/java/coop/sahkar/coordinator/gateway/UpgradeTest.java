@@ -36,7 +36,7 @@ class UpgradeTest {
                                         j % 2 == 0 ? metrics : chat, BodyHandlers.ofString()));
                     }
                     for (int j = 0; j < REQUESTS; j++) {
-                        HttpResponse<String> reply = asked.get(j).join();
+                        HttpResponse<String> reply = Caller.result(asked.get(j));
                         assertThat(reply.statusCode()).isEqualTo(200);
                         assertThat(reply.body()).endsWith(j % 2 == 0 ? "\n" : "data: [DONE]\n\n");
                         assertThat(reply.version()).isEqualTo(HttpClient.Version.HTTP_1_1);

@@ -5,17 +5,16 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.FinishReason;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
-import java.net.http.HttpResponse;
+import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Iterator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import tools.jackson.databind.JsonNode;
@@ -26,51 +25,52 @@ class WaitingTest {
     private static final Problem FULL =
             new Problem(Problem.Kind.OVERLOADED, "Every chain is full.", "", 1_000);
 
-    private final GatewayFixture fixture = new GatewayFixture();
-    private final Caller caller = fixture.caller;
+    @RegisterExtension static final GatewayFixture.Shared SERVER = new GatewayFixture.Shared();
 
-    @AfterEach
-    void close() {
-        fixture.close();
-    }
+    /** A stream without a head sends its headers first, and a keep-alive one interval later. */
+    private static final int FIRST_PING_MILLIS =
+            GatewayFixture.TIMEOUTS.headersMillis() + GatewayFixture.TIMEOUTS.pingMillis();
+
+    private final GatewayFixture fixture = SERVER.get();
+    private final Caller caller = fixture.caller;
 
     @Test
     void aRequestWaitsForRoomAndItsReaderHearsPings() {
         fixture.head("a", ScriptedHead.saying("fine"));
         fixture.pool.mostWaiting = 2;
         fixture.pool.refusal = FULL;
-        CompletableFuture<Caller.Reply> asked = ask(STREAM);
+        fixture.pool.waitMillis = Integer.MAX_VALUE;
+        Caller.Streaming stream = caller.stream(caller.postRequest("/v1/chat/completions", STREAM));
         await().until(() -> fixture.gateway.waiting() == 1);
         assertThat(fixture.gateway.running()).isZero();
         assertThat(caller.get("/metrics").body()).contains("sahkar_generations_waiting 1.0");
-        await().until(() -> fixture.pool.draws.size() > 3);
+        fixture.advanceUntil(FIRST_PING_MILLIS, () -> stream.count(": ping") > 0);
+        assertThat(fixture.pool.draws).hasSizeGreaterThan(3);
         fixture.pool.refusal = null;
-        Caller.Reply reply = asked.join();
-        assertThat(reply.body()).contains(": ping").contains("fine").contains("[DONE]");
-        assertThat(reply.frames().getLast()).isEqualTo("[DONE]");
+        pollQueue();
+        assertThat(stream.allLines())
+                .anyMatch(line -> line.contains("fine"))
+                .endsWith("data: [DONE]", "");
         assertThat(fixture.gateway.waiting()).isZero();
     }
 
     /** Ollama's own readers know no comments: a line without a word keeps their time limits off. */
     @Test
-    void ollamasReadersHearAnEmptyWord() throws Exception {
+    void ollamasReadersHearAnEmptyWord() {
         fixture.head("a", ScriptedHead.saying("fine"));
         fixture.pool.mostWaiting = 2;
         fixture.pool.refusal = FULL;
-        Iterator<JsonNode> lines =
-                caller.http()
-                        .send(
-                                caller.postRequest("/api/chat", STREAM),
-                                HttpResponse.BodyHandlers.ofLines())
-                        .body()
-                        .map(line -> Caller.JSON.readTree(line))
-                        .iterator();
-        JsonNode first = lines.next();
+        fixture.pool.waitMillis = Integer.MAX_VALUE;
+        Caller.Streaming stream = caller.stream(caller.postRequest("/api/chat", STREAM));
+        await().until(() -> fixture.gateway.waiting() == 1);
+        fixture.advanceUntil(FIRST_PING_MILLIS, () -> !stream.lines().isEmpty());
+        JsonNode first = Caller.JSON.readTree(stream.lines().getFirst());
         assertThat(first.at("/message/content").stringValue()).isEmpty();
         assertThat(first.get("done").booleanValue()).isFalse();
         fixture.pool.refusal = null;
-        assertThat(lines)
-                .toIterable()
+        pollQueue();
+        assertThat(stream.allLines())
+                .map(line -> Caller.JSON.readTree(line))
                 .anyMatch(line -> line.at("/message/content").asString("").equals("fine"));
     }
 
@@ -81,62 +81,56 @@ class WaitingTest {
         "/v1/messages, event: ping, 1",
         "/v1/responses, event: response.in_progress, 2"
     })
-    void aReaderIsNotLeftInSilenceWhileALongPromptIsRead(String path, String sign, int times)
-            throws Exception {
-        CountDownLatch heard = new CountDownLatch(times);
-        fixture.head(
-                "a",
-                (_, call) -> {
-                    call.started();
-                    for (int i = 1; i < 2_000 && !passed(heard); i++) {
-                        call.prefilled(1);
-                    }
-                    call.token(0, "fine");
-                    call.finished(FinishReason.FINISH_REASON_STOP, 1);
-                });
+    void aReaderIsNotLeftInSilenceWhileALongPromptIsRead(String path, String sign, int times) {
+        ScriptedHead head = fixture.head("a", (_, call) -> call.started());
         String asked =
                 STREAM.replace("messages", path.endsWith("responses") ? "input" : "messages");
-        try (Stream<String> lines =
-                caller.http()
-                        .send(caller.postRequest(path, asked), HttpResponse.BodyHandlers.ofLines())
-                        .body()) {
-            lines.filter(sign::equals).forEach(_ -> heard.countDown());
+        Caller.Streaming stream = caller.stream(caller.postRequest(path, asked));
+        await().until(() -> !stream.lines().isEmpty());
+        ScriptedHead.Call call = head.calls.getFirst();
+        for (int millis = 0; millis < GatewayFixture.TIMEOUTS.pingMillis(); millis += 500) {
+            call.prefilled(1);
+            fixture.jump(500);
         }
-        assertThat(heard.getCount()).isZero();
-    }
-
-    private static boolean passed(CountDownLatch heard) {
-        try {
-            return heard.await(10, TimeUnit.MILLISECONDS);
-        } catch (InterruptedException stopped) {
-            return true;
-        }
+        fixture.advanceUntil(0, () -> stream.count(sign) >= times);
+        call.token(0, "fine");
+        call.finished(FinishReason.FINISH_REASON_STOP, 1);
+        assertThat(stream.allLines()).filteredOn(sign::equals).hasSizeGreaterThanOrEqualTo(times);
     }
 
     @Test
     void whoCannotWaitIsRefusedAtOnceWithATimeToComeBack() {
-        fixture.pool.mostWaiting = 2;
-        fixture.pool.refusal = FULL;
-        CompletableFuture<Caller.Reply> waits = ask(STREAM);
-        await().until(() -> fixture.gateway.waiting() == 1);
-        Caller.Reply refused = caller.chat(STREAM);
-        assertThat(refused.status()).isEqualTo(429);
-        assertThat(refused.header("retry-after")).isEqualTo("1");
-        assertThat(refused.json().get("error").get("message").stringValue())
-                .startsWith("All workers are busy, and the queue");
-        fixture.head("a", ScriptedHead.saying("fine"));
-        fixture.pool.refusal = null;
-        assertThat(waits.join().body()).as("the one accepted").contains("fine");
+        // Not shared: Retry-After depends on earlier admissions.
+        try (GatewayFixture fresh = new GatewayFixture()) {
+            fresh.pool.mostWaiting = 2;
+            fresh.pool.refusal = FULL;
+            CompletableFuture<Caller.Reply> waits = fresh.caller.chatAsync(STREAM);
+            await().until(() -> fresh.gateway.waiting() == 1);
+            Caller.Reply refused = fresh.caller.chat(STREAM);
+            assertThat(refused.status()).isEqualTo(429);
+            assertThat(refused.header("retry-after")).isEqualTo("1");
+            assertThat(refused.json().get("error").get("message").stringValue())
+                    .startsWith("All workers are busy, and the queue");
+            fresh.head("a", ScriptedHead.saying("fine"));
+            fresh.pool.refusal = null;
+            fresh.time.advance(Duration.ofMillis(Admission.LOOK_MILLIS));
+            assertThat(Caller.result(waits).body()).as("the one accepted").contains("fine");
+        }
     }
 
     @Test
     void waitingIsBounded() {
         fixture.pool.mostWaiting = 2;
-        fixture.pool.waitMillis = 300;
+
         fixture.pool.refusal = FULL;
-        Caller.Reply reply = caller.chat(GatewayFixture.chat(""));
+        CompletableFuture<Caller.Reply> asked = caller.chatAsync(GatewayFixture.chat(""));
+        await().until(() -> fixture.gateway.waiting() == 1);
+        fixture.time.advance(Duration.ofMillis(fixture.pool.waitMillis - 1));
+        assertThat(fixture.gateway.waiting()).isEqualTo(1);
+        fixture.time.advance(Duration.ofMillis(1));
+        Caller.Reply reply = Caller.result(asked);
         assertThat(reply.status()).isEqualTo(429);
-        assertThat(reply.body()).contains("All workers were busy for 1 s");
+        assertThat(reply.body()).contains("All workers were busy for 10 s");
         assertThat(fixture.gateway.waiting()).isZero();
     }
 
@@ -144,12 +138,15 @@ class WaitingTest {
     void whoHangsUpWaitsNoMore() throws Exception {
         fixture.pool.mostWaiting = 2;
         fixture.pool.refusal = FULL;
+        fixture.pool.waitMillis = Integer.MAX_VALUE;
         var asked =
                 caller.http()
                         .sendAsync(
                                 caller.postRequest("/v1/chat/completions", STREAM),
                                 java.net.http.HttpResponse.BodyHandlers.ofInputStream());
-        asked.get(5, TimeUnit.MINUTES).body().close();
+        await().until(() -> fixture.gateway.waiting() == 1);
+        fixture.advanceUntil(GatewayFixture.TIMEOUTS.headersMillis(), asked::isDone);
+        Caller.result(asked).body().close();
         await().until(() -> fixture.gateway.waiting() == 0);
         assertThat(fixture.gateway.running()).isZero();
     }
@@ -162,10 +159,16 @@ class WaitingTest {
                         (_, call) ->
                                 call.out.onError(Status.RESOURCE_EXHAUSTED.asRuntimeException()));
         fixture.pool.mostWaiting = 2;
-        CompletableFuture<Caller.Reply> asked = ask(STREAM);
-        await().until(() -> head.calls.size() >= 4);
-        head.now(ScriptedHead.saying("fine"));
-        assertThat(asked.join().body()).contains("fine").contains("[DONE]");
+        CompletableFuture<Caller.Reply> asked = caller.chatAsync(STREAM);
+        for (int attempt = 1; attempt <= 4; attempt++) {
+            int calls = attempt;
+            await().until(() -> head.calls.size() == calls && fixture.gateway.waiting() == 1);
+            if (attempt == 4) {
+                head.now(ScriptedHead.saying("fine"));
+            }
+            pollQueue();
+        }
+        assertThat(Caller.result(asked).body()).contains("fine").contains("[DONE]");
     }
 
     @Test
@@ -181,24 +184,25 @@ class WaitingTest {
         fixture.pool.mostWaiting = 10;
         List<CompletableFuture<Caller.Reply>> all = new ArrayList<>();
         for (int i = 0; i < 4; i++) {
-            all.add(ask(STREAM));
+            all.add(caller.chatAsync(STREAM));
         }
         await().until(() -> fixture.gateway.waiting() == 3);
         assertThat(fixture.gateway.running()).isEqualTo(1);
         go.countDown();
-        assertThat(all).allSatisfy(asked -> assertThat(asked.join().body()).contains("fine"));
+        assertThat(all)
+                .allSatisfy(asked -> assertThat(Caller.result(asked).body()).contains("fine"));
     }
 
     private static void awaitQuietly(CountDownLatch latch) {
         try {
-            assertThat(latch.await(5, TimeUnit.MINUTES)).isTrue();
+            assertThat(latch.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         } catch (InterruptedException stopped) {
             Thread.currentThread().interrupt();
         }
     }
 
-    private CompletableFuture<Caller.Reply> ask(String body) {
-        return CompletableFuture.supplyAsync(
-                () -> caller.chat(body), task -> Thread.ofVirtual().start(task));
+    /** Advances the clock to the next search for free capacity. */
+    private void pollQueue() {
+        fixture.time.advance(Duration.ofMillis(Admission.LOOK_MILLIS));
     }
 }

@@ -7,11 +7,11 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatusRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import java.net.InetAddress;
@@ -27,7 +27,8 @@ class WithCoordinatorTest {
     void bothInterfacesOfAnEmptyPoolAnswer() {
         GatewayOptions options = GatewayOptions.defaults().at("127.0.0.1", 0);
         try (Coordinator coordinator =
-                        Coordinator.start(CoordinatorOptions.single("c1", data), Time.system());
+                        Coordinator.start(
+                                CoordinatorOptions.single("c1", data), TestDefaults.TIME);
                 Gateway gateway = Gateway.start(coordinator, options);
                 Caller caller = new Caller(gateway.url())) {
             assertThat(caller.get("/health").status()).isEqualTo(200);
@@ -51,13 +52,13 @@ class WithCoordinatorTest {
         String key;
         String host;
         try (Coordinator coordinator =
-                Coordinator.start(CoordinatorOptions.single("c1", data), Time.system())) {
+                Coordinator.start(CoordinatorOptions.single("c1", data), TestDefaults.TIME)) {
             host = HostKey.read(data).orElseThrow();
             Doorkeeper.Entry.Known operator = (Doorkeeper.Entry.Known) identify(coordinator, host);
             key = coordinator.gate().desk().create(operator.caller(), "asha", "", "", "").secret();
         }
         try (Coordinator coordinator =
-                Coordinator.start(CoordinatorOptions.single("c1", data), Time.system())) {
+                Coordinator.start(CoordinatorOptions.single("c1", data), TestDefaults.TIME)) {
             assertThat(identify(coordinator, key)).isInstanceOf(Doorkeeper.Entry.Known.class);
             assertThat(identify(coordinator, host)).isInstanceOf(Doorkeeper.Entry.Refused.class);
             assertThat(HostKey.read(data)).isPresent();

@@ -25,6 +25,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import io.grpc.BindableService;
@@ -124,6 +125,11 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     @Override
     public UsageDesk usage() {
         return new LedgerDesk(new NoLog(), _ -> {});
+    }
+
+    @Override
+    public Time time() {
+        return Time.system();
     }
 
     @Override

@@ -1,0 +1,31 @@
+package coop.sahkar.coordinator.gateway;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.testing.ManualTime;
+import java.time.Duration;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** When a stream without a head sends its headers and keep-alives. */
+class StreamedAnswerTest {
+    @ParameterizedTest
+    @CsvSource({"4999, 0, 500, false", "5000, 4999, 200, false", "5000, 5000, 200, true"})
+    void headersAndPingsAreSentWhenDue(
+            long waitedMillis, long silentMillis, int status, boolean pinged) {
+        try (ManualTime time = new ManualTime()) {
+            AnswerFormat format =
+                    new OpenAiFormat(new AnswerShape(true, "chatcmpl-1", 1, "m", true), 1, null);
+            StreamedAnswer answer =
+                    new StreamedAnswer(format, 1, Patience.DEFAULT, new AnswerHeaders(null), time);
+            GenerationListener listener = answer.choice(0);
+            listener.waiting(waitedMillis, "");
+            time.advance(Duration.ofMillis(silentMillis));
+            listener.waiting(waitedMillis + silentMillis, "");
+            listener.event(Problems.failedEvent(Problems.gatewayFailed(), ""));
+            var response = Caller.result(answer.response().aggregate());
+            assertThat(response.status().code()).isEqualTo(status);
+            assertThat(response.contentUtf8().contains(": ping")).isEqualTo(pinged);
+        }
+    }
+}
