@@ -5,6 +5,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.CoordinatorMessage;
@@ -45,6 +46,7 @@ final class ControlLink {
     private static final int MAX_ASSIGNMENT_BYTES = 8 << 20;
     private static final int MOST_REASONS = 20;
 
+    private final Time time;
     private final String coordinator;
     private final WorkerHello hello;
     private final Supplier<WorkerReport.Builder> reports;
@@ -79,7 +81,9 @@ final class ControlLink {
             ScheduledExecutorService thread,
             ControlPace pace,
             RandomGenerator random,
-            Transport transport) {
+            Transport transport,
+            Time time) {
+        this.time = time;
         this.coordinator = coordinator;
         this.hello = hello;
         this.reports = reports;
@@ -91,7 +95,8 @@ final class ControlLink {
                 transport
                         .to(coordinator, PeerRule.COORDINATOR)
                         .keepAliveTime(KEEP_ALIVE_SECONDS, TimeUnit.SECONDS)
-                        .keepAliveTimeout(KEEP_ALIVE_TIMEOUT_SECONDS, TimeUnit.SECONDS)
+                        .keepAliveTimeout(
+                                time.stretch(KEEP_ALIVE_TIMEOUT_SECONDS), TimeUnit.SECONDS)
                         .maxInboundMessageSize(MAX_ASSIGNMENT_BYTES)
                         .build();
     }
@@ -142,6 +147,9 @@ final class ControlLink {
     /** Ends without a goodbye: the coordinator is reached through another link. */
     void forget() {
         closed = true;
+        if (retry != null) {
+            retry.cancel(false);
+        }
         Attachment open = attachment;
         attachment = null;
         if (open != null) {
@@ -197,7 +205,7 @@ final class ControlLink {
             timer =
                     thread.schedule(
                             () -> abandon("it has not answered"),
-                            WELCOME_MILLIS,
+                            time.stretch(WELCOME_MILLIS),
                             TimeUnit.MILLISECONDS);
         }
 

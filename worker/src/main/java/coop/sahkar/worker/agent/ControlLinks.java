@@ -2,6 +2,7 @@ package coop.sahkar.worker.agent;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.MeasurePeers;
@@ -20,7 +21,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
@@ -37,15 +37,14 @@ final class ControlLinks implements AutoCloseable {
     private static final int MAX_COORDINATORS = 32;
     private static final long GOODBYE_MILLIS = 2000;
 
+    private final Time time;
     private final WorkerHello hello;
     private final Supplier<WorkerReport.Builder> reports;
     private final ControlEvents events;
     private final ControlPace pace;
     private final RandomGenerator random;
     private final Transport transport;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("control").factory());
+    private final ScheduledExecutorService thread;
     private final Map<String, ControlLink> links = new LinkedHashMap<>();
     private final Map<String, String> byId = new LinkedHashMap<>();
     private final Map<String, String> aliases = new LinkedHashMap<>();
@@ -60,13 +59,16 @@ final class ControlLinks implements AutoCloseable {
             ControlEvents events,
             ControlPace pace,
             RandomGenerator random,
-            Transport transport) {
+            Transport transport,
+            Time time) {
+        this.time = time;
         this.hello = hello;
         this.reports = reports;
         this.events = events;
         this.pace = pace;
         this.random = random;
         this.transport = transport;
+        this.thread = time.newScheduler("control");
     }
 
     /** Attaches to these, and to those they name. */
@@ -116,7 +118,15 @@ final class ControlLinks implements AutoCloseable {
         }
         ControlLink link =
                 new ControlLink(
-                        coordinator, hello, reports, new Heard(), thread, pace, random, transport);
+                        coordinator,
+                        hello,
+                        reports,
+                        new Heard(),
+                        thread,
+                        pace,
+                        random,
+                        transport,
+                        time);
         links.put(coordinator, link);
         order();
         link.start();
@@ -240,7 +250,7 @@ final class ControlLinks implements AutoCloseable {
                                     thread)
                             .join();
             for (ControlLink link : gone) {
-                link.awaitGone(GOODBYE_MILLIS);
+                link.awaitGone(time.stretch(GOODBYE_MILLIS));
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

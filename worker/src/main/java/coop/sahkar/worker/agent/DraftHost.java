@@ -1,6 +1,7 @@
 package coop.sahkar.worker.agent;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.draft.DraftModel;
 import coop.sahkar.worker.engine.LoadedStage;
 import coop.sahkar.worker.engine.StageException;
@@ -16,7 +17,6 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.Executor;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,7 +44,7 @@ final class DraftHost {
     private final ShardFetcher fetcher;
     private final StageLoader loader;
     private final Executor host;
-    private final LongSupplier monotonicMillis;
+    private final Time time;
     private final Map<ShardKey, HostedDraft> drafts = new TreeMap<>();
 
     /**
@@ -55,12 +55,12 @@ final class DraftHost {
             ShardFetcher fetcher,
             StageLoader loader,
             Executor host,
-            LongSupplier monotonicMillis) {
+            Time time) {
         this.options = options;
         this.fetcher = fetcher;
         this.loader = loader;
         this.host = host;
-        this.monotonicMillis = monotonicMillis;
+        this.time = time;
     }
 
     /** Begins and ends what is to be now. */
@@ -121,13 +121,13 @@ final class DraftHost {
 
     /** Whether it is time to look again though nothing has changed. */
     boolean due() {
-        long now = monotonicMillis.getAsLong();
+        long now = time.monotonicMillis();
         return drafts.values().stream()
                 .anyMatch(draft -> draft.failed && now >= draft.retryAtMillis);
     }
 
     private boolean wanted(HostedDraft draft, Desired desired, Collection<HostedShard> hosted) {
-        boolean again = draft.failed && monotonicMillis.getAsLong() >= draft.retryAtMillis;
+        boolean again = draft.failed && time.monotonicMillis() >= draft.retryAtMillis;
         return !again
                 && hosted.contains(draft.shard)
                 && draft.shard.phase == ShardPhase.SERVING
@@ -187,7 +187,7 @@ final class DraftHost {
     private void fail(HostedDraft draft, String why) {
         if (current(draft)) {
             draft.failed = true;
-            draft.retryAtMillis = monotonicMillis.getAsLong() + RETRY_MILLIS;
+            draft.retryAtMillis = time.monotonicMillis() + RETRY_MILLIS;
             draft.shard.draft.set(null);
             draft.shard.draftProblem = "%s: %s".formatted(draft.wish.name(), why);
             LOG.warn("no drafts for {}: {}", draft.shard.key().described(), why);
@@ -203,7 +203,10 @@ final class DraftHost {
         StageOptions room = options.draft(draft.kvCells);
         DraftModel model =
                 new DraftModel(
-                        draft.wish.modelId(), () -> open(draft, file, tokens, room), tokens.size());
+                        draft.wish.modelId(),
+                        () -> open(draft, file, tokens, room),
+                        tokens.size(),
+                        time);
         draft.model = model;
         model.launch();
         var _ =

@@ -1,8 +1,10 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.ring.RingRehearsal;
 import java.security.GeneralSecurityException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -15,18 +17,22 @@ import org.slf4j.LoggerFactory;
 final class FirstSteps {
     private static final Logger LOG = LoggerFactory.getLogger(FirstSteps.class);
 
+    private static final AtomicBoolean TAKEN = new AtomicBoolean();
+
     private FirstSteps() {}
 
-    /** Takes them on a thread of its own. */
+    /** Takes them on a thread of its own, once per JVM: all its workers share the compiled code. */
     static void take() {
-        var _ = Thread.ofPlatform().daemon().name("first-steps").start(FirstSteps::rehearse);
+        if (TAKEN.compareAndSet(false, true)) {
+            var _ = Thread.ofPlatform().daemon().name("first-steps").start(FirstSteps::rehearse);
+        }
     }
 
     private static void rehearse() {
         try {
-            long began = System.nanoTime();
-            int tokens = RingRehearsal.run(System::nanoTime);
-            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began);
+            long began = Time.system().nanoTime();
+            int tokens = RingRehearsal.run(Time.system()::nanoTime);
+            long millis = TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - began);
             LOG.debug("rehearsed {} tokens in {} ms", tokens, millis);
         } catch (GeneralSecurityException | RuntimeException e) {
             LOG.warn("the first session here will be slow: {}", e.toString());

@@ -1,10 +1,10 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.store.ShardKey;
 import java.util.List;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import java.util.function.LongSupplier;
 
 /**
  * How a worker leaves. The coordinators, who have been told, place elsewhere what only it serves;
@@ -19,17 +19,16 @@ final class Leave {
 
     private final ShardHost host;
     private final BooleanSupplier attached;
-    private final LongSupplier clockMillis;
+    private final Time time;
     private volatile boolean hurried;
 
     /**
      * @param attached whether any coordinator is there
-     * @param clockMillis a clock that nobody sets
      */
-    Leave(ShardHost host, BooleanSupplier attached, LongSupplier clockMillis) {
+    Leave(ShardHost host, BooleanSupplier attached, Time time) {
         this.host = host;
         this.attached = attached;
-        this.clockMillis = clockMillis;
+        this.time = time;
     }
 
     /**
@@ -40,12 +39,12 @@ final class Leave {
      * @return whether all have gone
      */
     boolean take(long millis, Consumer<List<ShardKey>> kept) throws InterruptedException {
-        long until = clockMillis.getAsLong() + millis;
-        long patience = until - Math.min(HANDING_OVER_MILLIS, millis / 2);
+        long until = time.monotonicMillis() + millis;
+        long patience = until - Math.min(time.stretch(HANDING_OVER_MILLIS), millis / 2);
         host.leave();
         boolean waits = true;
         while (!hurried) {
-            long now = clockMillis.getAsLong();
+            long now = time.monotonicMillis();
             if (waits && (now >= patience || !attached.getAsBoolean())) {
                 waits = false;
                 host.letGo();
@@ -63,7 +62,7 @@ final class Leave {
 
     /**
      * The same without the coordinators: sessions that find no other worker by themselves in this
-     * time end.
+     * time end. The wait is in real time, so that closing ends even if the clock is paused.
      */
     boolean atOnce(long millis) throws InterruptedException {
         host.leave();

@@ -4,6 +4,7 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.RepairReply;
@@ -34,6 +35,7 @@ final class RepairCalls implements Rerouting, AutoCloseable {
     /** A coordinator that does not answer within this is passed over. */
     private static final long ANSWER_MILLIS = 1_500;
 
+    private final Time time;
     private final Supplier<List<String>> coordinators;
     private final SessionDirectory directory;
     private final Transport transport;
@@ -45,7 +47,11 @@ final class RepairCalls implements Rerouting, AutoCloseable {
      * @param transport how they are dialled
      */
     RepairCalls(
-            Supplier<List<String>> coordinators, SessionDirectory directory, Transport transport) {
+            Supplier<List<String>> coordinators,
+            SessionDirectory directory,
+            Transport transport,
+            Time time) {
+        this.time = time;
         this.coordinators = coordinators;
         this.directory = directory;
         this.transport = transport;
@@ -81,7 +87,7 @@ final class RepairCalls implements Rerouting, AutoCloseable {
             return;
         }
         RoutesGrpc.newStub(channel)
-                .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS)
+                .withDeadlineAfter(time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS)
                 .repair(request, new Reply(request, left, answer));
     }
 

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.engine.BatchPolicy;
 import coop.sahkar.worker.engine.EngineLimits;
 import coop.sahkar.worker.engine.EngineState;
@@ -24,11 +25,9 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -47,13 +46,11 @@ final class ShardHost implements AutoCloseable {
     private final HostPorts ports;
     private final ShardFetcher fetcher;
     private final DraftHost drafts;
-    private final LongSupplier monotonicMillis;
+    private final Time time;
     private final RandomGenerator random;
     private final Map<ShardKey, HostedShard> hosted = new TreeMap<>();
     private final Map<ShardKey, Integer> failures = new HashMap<>();
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("shard-host").factory());
+    private final ScheduledExecutorService thread;
 
     private Desired desired = Desired.NOTHING;
     private final CountDownLatch empty = new CountDownLatch(1);
@@ -66,13 +63,14 @@ final class ShardHost implements AutoCloseable {
             HostOptions options,
             HostPorts ports,
             ShardFetcher fetcher,
-            LongSupplier monotonicMillis,
+            Time time,
             RandomGenerator random) {
         this.options = options;
         this.ports = ports;
         this.fetcher = fetcher;
-        this.monotonicMillis = monotonicMillis;
+        this.time = time;
         this.random = random;
+        this.thread = time.newScheduler("shard-host");
         this.drafts =
                 new DraftHost(
                         options,
@@ -83,7 +81,7 @@ final class ShardHost implements AutoCloseable {
                                     change.run();
                                     reconcile();
                                 }),
-                        monotonicMillis);
+                        time);
     }
 
     void start() {
@@ -128,7 +126,7 @@ final class ShardHost implements AutoCloseable {
 
     private void tick() {
         try {
-            long now = monotonicMillis.getAsLong();
+            long now = time.monotonicMillis();
             boolean ended = drafts.due();
             for (HostedShard shard : hosted.values()) {
                 StageEngine engine = shard.engine;
@@ -158,8 +156,7 @@ final class ShardHost implements AutoCloseable {
                     hosted.values().stream().map(HostedShard::observed).toList();
             Desired wanted = leaving ? served(desired) : desired;
             actions =
-                    Reconciler.next(
-                            wanted, observed, options.lentBytes(), monotonicMillis.getAsLong());
+                    Reconciler.next(wanted, observed, options.lentBytes(), time.monotonicMillis());
             actions.forEach(this::carryOut);
             rounds++;
         } while (!actions.isEmpty() && rounds < 2);
@@ -258,7 +255,7 @@ final class ShardHost implements AutoCloseable {
         leaveTheRing(shard);
         shard.phase = ShardPhase.FAILED;
         shard.failure = why;
-        shard.retryAtMillis = monotonicMillis.getAsLong() + options.retry().millis(count, random);
+        shard.retryAtMillis = time.monotonicMillis() + options.retry().millis(count, random);
         LOG.info("{}: {}; it is tried again", shard.key().described(), why);
         Thread.ofVirtual().name("release").start(shard::release);
     }
@@ -279,7 +276,8 @@ final class ShardHost implements AutoCloseable {
                         ports.logs(),
                         BatchPolicy.DEFAULT,
                         (state, why) -> post(() -> engineChanged(shard, state, why)),
-                        ports.rerouting());
+                        ports.rerouting(),
+                        time);
         shard.engine = engine;
         engine.launch();
     }
@@ -309,7 +307,9 @@ final class ShardHost implements AutoCloseable {
             return;
         }
         switch (state) {
-            case LOADING, DRAINING -> {}
+            case LOADING -> {}
+            case DRAINING -> tick(); // an idle shard is drained at once
+
             case SERVING -> {
                 if (shard.phase == ShardPhase.LOADING) {
                     shard.phase = ShardPhase.LOADED;
@@ -366,7 +366,7 @@ final class ShardHost implements AutoCloseable {
             ports.heads().unregister(shard.key());
         }
         shard.drainUntilMillis =
-                leaving ? Long.MAX_VALUE : monotonicMillis.getAsLong() + options.drainMillis();
+                leaving ? Long.MAX_VALUE : time.monotonicMillis() + options.drainMillis();
         shard.phase = ShardPhase.DRAINING;
         LOG.info("giving up {}", shard.key().described());
     }
@@ -452,7 +452,7 @@ final class ShardHost implements AutoCloseable {
         thread.shutdown();
         try {
             if (!thread.awaitTermination(
-                    EngineLimits.DEFAULT.closeMillis(), TimeUnit.MILLISECONDS)) {
+                    time.stretch(EngineLimits.DEFAULT.closeMillis()), TimeUnit.MILLISECONDS)) {
                 LOG.warn("hosting shards does not end");
             }
         } catch (InterruptedException e) {

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
@@ -88,7 +89,7 @@ final class SpeedProbe {
     }
 
     private long measure() throws StageException, IOException {
-        long began = System.nanoTime();
+        long began = Time.system().nanoTime();
         Path file = data.resolve("speed-probe.gguf");
         try {
             MODEL.write(file, Progress.NONE);
@@ -100,7 +101,7 @@ final class SpeedProbe {
                 LOG.debug(
                         "decodes {} MB/s, measured in {} ms",
                         speed / 1_000_000,
-                        TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began));
+                        TimeUnit.NANOSECONDS.toMillis(Time.system().nanoTime() - began));
                 return speed;
             }
         } finally {
@@ -115,13 +116,13 @@ final class SpeedProbe {
             for (; position < WARM_UP_TOKENS; position++) {
                 token(stage, rows, position);
             }
-            long began = System.nanoTime();
+            long began = Time.system().nanoTime();
             long nanos = 0;
             int counted = 0;
             while (nanos < MEASURE_NANOS && counted < MAX_TOKENS) {
                 token(stage, rows, position + counted);
                 counted++;
-                nanos = System.nanoTime() - began;
+                nanos = Time.system().nanoTime() - began;
             }
             return (long)
                     ((double) bytes * counted * TimeUnit.SECONDS.toNanos(1) / Math.max(1, nanos));

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -13,7 +14,6 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Revocations;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -26,14 +26,14 @@ final class WorkerCertificate implements AutoCloseable {
 
     private final NodeFolder folder;
     private final @Nullable NodeTls tls;
-    private final LongSupplier unixMillis;
+    private final Time time;
     private final LinkedHashMap<String, List<Long>> said = new LinkedHashMap<>();
     private @Nullable Renewal renewal;
 
-    private WorkerCertificate(NodeFolder folder, @Nullable NodeTls tls, LongSupplier unixMillis) {
+    private WorkerCertificate(NodeFolder folder, @Nullable NodeTls tls, Time time) {
         this.folder = folder;
         this.tls = tls;
-        this.unixMillis = unixMillis;
+        this.time = time;
     }
 
     /**
@@ -41,7 +41,7 @@ final class WorkerCertificate implements AutoCloseable {
      *
      * @throws WorkerException in a sentence, if it is another's or cannot be had
      */
-    static WorkerCertificate open(WorkerOptions options, String workerId, LongSupplier unixMillis)
+    static WorkerCertificate open(WorkerOptions options, String workerId, Time time)
             throws WorkerException {
         NodeFolder folder = NodeFolder.in(options.data());
         try {
@@ -55,10 +55,10 @@ final class WorkerCertificate implements AutoCloseable {
                             "the token is for a %s, not for a worker"
                                     .formatted(token.role().word()));
                 }
-                credentials = new Joining(folder, unixMillis).join(token, workerId, List.of());
+                credentials = new Joining(folder, time).join(token, workerId, List.of());
             }
             if (credentials == null) {
-                return new WorkerCertificate(folder, null, unixMillis);
+                return new WorkerCertificate(folder, null, time);
             }
             NodeName name = credentials.name();
             if (name.role() != Role.WORKER || !name.id().equals(workerId)) {
@@ -66,7 +66,7 @@ final class WorkerCertificate implements AutoCloseable {
                         "the certificate in %s is that of %s, but this is worker %s: use its name, or join anew"
                                 .formatted(folder.path(), name, workerId));
             }
-            return new WorkerCertificate(folder, new NodeTls(credentials, unixMillis), unixMillis);
+            return new WorkerCertificate(folder, new NodeTls(credentials, time::unixMillis), time);
         } catch (IdentityException e) {
             throw new WorkerException(String.valueOf(e.getMessage()), e);
         }
@@ -82,10 +82,7 @@ final class WorkerCertificate implements AutoCloseable {
         NodeTls own = tls;
         if (own != null) {
             renewal =
-                    Renewal.start(
-                            own,
-                            Renewal.from(new Joining(folder, unixMillis), coordinators),
-                            unixMillis);
+                    Renewal.start(own, Renewal.from(new Joining(folder, time), coordinators), time);
         }
     }
 

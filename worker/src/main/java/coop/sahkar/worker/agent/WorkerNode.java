@@ -2,7 +2,6 @@ package coop.sahkar.worker.agent;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
-import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
@@ -38,14 +37,12 @@ import java.net.URI;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.security.SecureRandom;
-import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
-import java.util.function.LongSupplier;
 import java.util.random.RandomGenerator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -66,6 +63,7 @@ public final class WorkerNode implements AutoCloseable {
 
     private final WorkerOptions options;
     private final WorkerListener listener;
+    private final Time time;
     private final List<AutoCloseable> opened = new ArrayList<>();
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final AtomicBoolean closing = new AtomicBoolean();
@@ -97,7 +95,7 @@ public final class WorkerNode implements AutoCloseable {
         FirstSteps.take();
         List<AutoCloseable> opened = new ArrayList<>();
         try {
-            return new WorkerNode(options, listener, opened);
+            return new WorkerNode(options, listener, time, opened);
         } catch (StageException | IOException e) {
             closeAll(opened);
             throw new WorkerException(String.valueOf(e.getMessage()), e);
@@ -107,22 +105,23 @@ public final class WorkerNode implements AutoCloseable {
         }
     }
 
-    private WorkerNode(WorkerOptions options, WorkerListener listener, List<AutoCloseable> untilNow)
+    private WorkerNode(
+            WorkerOptions options, WorkerListener listener, Time time, List<AutoCloseable> untilNow)
             throws WorkerException, StageException, IOException {
         RandomGenerator random = new SecureRandom();
         this.options = options;
         this.listener = listener;
+        this.time = time;
         WorkerIdentity identity = WorkerIdentity.open(options.data(), options.name(), random);
         untilNow.add(identity);
         this.coordinators = KnownCoordinators.in(options.data());
         LlamaLibrary library = library(options);
-        this.files = TensorStore.open(options.data().resolve("shards"), options.diskBytes());
-        LongSupplier clock = InstantSource.system()::millis;
-        PoolClock time = PoolClock.system();
-        this.certificate = WorkerCertificate.open(options, identity.workerId(), clock);
+        this.files = TensorStore.open(options.data().resolve("shards"), options.diskBytes(), time);
+
+        this.certificate = WorkerCertificate.open(options, identity.workerId(), time);
         untilNow.add(certificate);
         Transport transport = certificate.transport();
-        this.relays = new Relays(identity.workerId(), transport);
+        this.relays = new Relays(identity.workerId(), transport, time);
         untilNow.add(relays);
         this.ring = new Ring(ringOptions(identity.workerId()), keys, relays, transport, time);
         untilNow.add(ring);
@@ -130,7 +129,7 @@ public final class WorkerNode implements AutoCloseable {
         int port =
                 ring.listen(
                                 new InetSocketAddress(options.bindHost(), options.port()),
-                                services(identity.workerId(), heads, clock))
+                                services(identity.workerId(), heads))
                         .port();
         this.own = own(port);
         this.cards = new Cards(library, options, listener::card);
@@ -141,7 +140,7 @@ public final class WorkerNode implements AutoCloseable {
         untilNow.add(links);
         this.meter = meter();
         untilNow.add(meter);
-        this.repairs = new RepairCalls(links::known, ring.directory(), transport);
+        this.repairs = new RepairCalls(links::known, ring.directory(), transport, time);
         untilNow.add(repairs);
         this.host =
                 new ShardHost(
@@ -155,10 +154,10 @@ public final class WorkerNode implements AutoCloseable {
                                 repairs,
                                 this::changed),
                         fetcher(hostOptions),
-                        time::monotonicMillis,
+                        time,
                         random);
         untilNow.add(host);
-        this.leave = new Leave(host, links::attached, time::monotonicMillis);
+        this.leave = new Leave(host, links::attached, time);
         this.metricsUrl = metrics(untilNow);
         opened.addAll(untilNow);
         listener.ready(self);
@@ -174,22 +173,24 @@ public final class WorkerNode implements AutoCloseable {
                 new Heard(),
                 ControlPace.DEFAULT,
                 random,
-                certificate.transport());
+                certificate.transport(),
+                time);
     }
 
     private PeerMeter meter() {
         return new PeerMeter(
                 (coordinator, micros) -> links.measured(coordinator, MeasureAdapter.write(micros)),
-                certificate.transport());
+                certificate.transport(),
+                time);
     }
 
     private ShardFetcher fetcher(HostOptions hostOptions) {
         Transport transport = certificate.transport();
         return new ShardFetcher(
                 hostOptions,
-                new SharedManifests(
-                        modelId -> new PoolModels(links.known(), transport).manifest(modelId)),
-                new ShardStore(files, FetchPolicy.DEFAULT, transport),
+                new SharedManifests(modelId ->
+                        new PoolModels(links.known(), transport, time).manifest(modelId)),
+                new ShardStore(files, FetchPolicy.DEFAULT, transport, time),
                 this::ways);
     }
 
@@ -214,10 +215,10 @@ public final class WorkerNode implements AutoCloseable {
         return server.url();
     }
 
-    private List<BindableService> services(String workerId, HostedHeads heads, LongSupplier clock) {
+    private List<BindableService> services(String workerId, HostedHeads heads) {
         return List.of(
                 new TensorService(files),
-                new HeadService(workerId, heads, ring.directory(), clock),
+                new HeadService(workerId, heads, ring.directory(), time),
                 new ReachService(workerId),
                 new PingService(workerId));
     }

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.draft;
 
 import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.engine.LoadedStage;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.Stage;
@@ -44,6 +45,7 @@ public final class DraftModel implements AutoCloseable {
     /** A guess counts so much beside those before in how long one takes. */
     private static final double FRESH = 0.2;
 
+    private final Time time;
     private final String name;
     private final StageFactory factory;
     private final int vocabulary;
@@ -80,8 +82,10 @@ public final class DraftModel implements AutoCloseable {
      * @param name for the thread and the log
      * @param factory loads it, on its own thread
      * @param vocabulary tokens of the large model
+     * @param time expires idle sequences; compute time is measured on the system clock
      */
-    public DraftModel(String name, StageFactory factory, int vocabulary) {
+    public DraftModel(String name, StageFactory factory, int vocabulary, Time time) {
+        this.time = time;
         this.name = name;
         this.factory = factory;
         this.vocabulary = vocabulary;
@@ -142,7 +146,7 @@ public final class DraftModel implements AutoCloseable {
     }
 
     private Optional<Seat> seat(SessionId session) {
-        long now = System.nanoTime();
+        long now = time.nanoTime();
         return seats.stream()
                 .filter(seat -> session.equals(seat.session))
                 .findFirst()
@@ -163,7 +167,7 @@ public final class DraftModel implements AutoCloseable {
             this.seat = seat;
             this.restNanos = restNanos;
             this.more = more;
-            seat.untilNanos = System.nanoTime() + IDLE_NANOS;
+            seat.untilNanos = time.nanoTime() + IDLE_NANOS;
         }
 
         private boolean seated() {
@@ -177,7 +181,7 @@ public final class DraftModel implements AutoCloseable {
                 if (!seated()) {
                     return Guesses.NONE;
                 }
-                seat.untilNanos = System.nanoTime() + IDLE_NANOS;
+                seat.untilNanos = time.nanoTime() + IDLE_NANOS;
                 seat.line.says(tokens, known);
                 return seat.line.guesses();
             } finally {
@@ -219,7 +223,7 @@ public final class DraftModel implements AutoCloseable {
                 if (seated()) {
                     seat.follower = null;
                     seat.line.wants(0);
-                    seat.untilNanos = System.nanoTime() + restNanos;
+                    seat.untilNanos = time.nanoTime() + restNanos;
                     changed.signal();
                 }
             } finally {
@@ -292,8 +296,8 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
-    private static @Nullable Work work(Seat seat, int most) {
-        if (seat.session != null && System.nanoTime() - seat.untilNanos >= 0) {
+    private @Nullable Work work(Seat seat, int most) {
+        if (seat.session != null && time.nanoTime() - seat.untilNanos >= 0) {
             seat.follower = null;
             seat.session = null;
             seat.line = new DraftLine(new int[0]);
@@ -318,7 +322,7 @@ public final class DraftModel implements AutoCloseable {
         for (int i = 0; i < count; i++) {
             rows.add(work.tokens[i], work.from + i, sequence, work.guesses && i == count - 1);
         }
-        long began = System.nanoTime();
+        long began = Time.system().nanoTime();
         try {
             stage.compute(rows);
         } catch (StageException e) {
@@ -332,7 +336,7 @@ public final class DraftModel implements AutoCloseable {
                         ? TokenChance.of(stage.logits(count - 1), stage.shape().vocabulary(), 0, 1)
                                 .getLast()
                         : null;
-        computed(work, next, System.nanoTime() - began);
+        computed(work, next, Time.system().nanoTime() - began);
     }
 
     private void computed(Work work, @Nullable TokenChance next, long nanos) {
@@ -372,10 +376,10 @@ public final class DraftModel implements AutoCloseable {
                     seats.stream()
                             .filter(other -> other.session != null && other.follower == null)
                             .toList();
-            resting.forEach(other -> other.untilNanos = System.nanoTime());
+            resting.forEach(other -> other.untilNanos = time.nanoTime());
             if (resting.isEmpty()) {
                 seat.follower = null;
-                seat.untilNanos = System.nanoTime();
+                seat.untilNanos = time.nanoTime();
             }
         } finally {
             lock.unlock();
@@ -407,9 +411,10 @@ public final class DraftModel implements AutoCloseable {
         if (thread == Thread.currentThread() || thread.getState() == Thread.State.NEW) {
             return;
         }
+        long closeMillis = time.stretch(CLOSE_MILLIS);
         try {
-            if (!thread.join(Duration.ofMillis(CLOSE_MILLIS))) {
-                LOG.warn("{}: the draft model still computes after {} ms", name, CLOSE_MILLIS);
+            if (!thread.join(Duration.ofMillis(closeMillis))) {
+                LOG.warn("{}: the draft model still computes after {} ms", name, closeMillis);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -14,6 +14,7 @@ final class BatchWork {
     private final HeadDesk heads;
     private final StageMeter meter;
     private final LongSupplier nanoClock;
+    private final LongSupplier hardwareClock;
     private final BiConsumer<StageMessage, Long> own;
     private final BiConsumer<Slice, Exception> refused;
     private boolean lone;
@@ -31,6 +32,7 @@ final class BatchWork {
             HeadDesk heads,
             StageMeter meter,
             LongSupplier nanoClock,
+            LongSupplier hardwareClock,
             BiConsumer<StageMessage, Long> own,
             BiConsumer<Slice, Exception> refused) {
         this.stage = stage;
@@ -41,6 +43,7 @@ final class BatchWork {
         this.heads = heads;
         this.meter = meter;
         this.nanoClock = nanoClock;
+        this.hardwareClock = hardwareClock;
         this.own = own;
         this.refused = refused;
     }
@@ -48,11 +51,11 @@ final class BatchWork {
     /** Computes one batch and sends what it made. */
     void compute() {
         List<Slice> slices = pick();
-        long began = nanoClock.getAsLong();
-        meter.begins(rows.count(), began);
+        meter.begins(rows.count(), nanoClock.getAsLong());
+        long began = hardwareClock.getAsLong();
         try {
             stage.compute(rows);
-            made(slices, nanoClock.getAsLong() - began);
+            made(slices, hardwareClock.getAsLong() - began);
         } catch (StageException e) {
             refused(slices, e);
         } finally {

@@ -16,6 +16,7 @@ import java.util.concurrent.TimeUnit;
  * @param askAgainMillis how long a stage waits for positions it asked for before it asks again
  * @param retryAfterMillis what a session is told that finds no room
  * @param closeMillis how long closing the engine waits for a running batch
+ * @param timeoutFactor multiplies every timeout of the engine, those above included
  */
 public record EngineLimits(
         int mailboxMessages,
@@ -25,7 +26,8 @@ public record EngineLimits(
         long stallMillis,
         long askAgainMillis,
         int retryAfterMillis,
-        long closeMillis) {
+        long closeMillis,
+        int timeoutFactor) {
 
     /**
      * How long a stage keeps a session whose route is broken, for a repair to take it over. Longer
@@ -49,9 +51,50 @@ public record EngineLimits(
                 || stallMillis < 1
                 || askAgainMillis < 1
                 || retryAfterMillis < 0
-                || closeMillis < 1) {
+                || closeMillis < 1
+                || timeoutFactor < 1) {
             throw new IllegalArgumentException("engine limits that contradict each other");
         }
+    }
+
+    /** Limits whose timeouts apply as given. */
+    public EngineLimits(
+            int mailboxMessages,
+            int mailboxRows,
+            long replayBytes,
+            long idleMillis,
+            long stallMillis,
+            long askAgainMillis,
+            int retryAfterMillis,
+            long closeMillis) {
+        this(
+                mailboxMessages,
+                mailboxRows,
+                replayBytes,
+                idleMillis,
+                stallMillis,
+                askAgainMillis,
+                retryAfterMillis,
+                closeMillis,
+                1);
+    }
+
+    EngineLimits withTimeoutFactor(int factor) {
+        return new EngineLimits(
+                mailboxMessages,
+                mailboxRows,
+                replayBytes,
+                idleMillis,
+                stallMillis,
+                askAgainMillis,
+                retryAfterMillis,
+                closeMillis,
+                factor);
+    }
+
+    /** Applies the timeout factor to a timeout in any unit. */
+    long stretch(long timeout) {
+        return timeout * timeoutFactor;
     }
 
     /**
@@ -60,6 +103,7 @@ public record EngineLimits(
      * @param batchNanos the slowest batch of late
      */
     long idleNanos(long batchNanos) {
-        return Math.max(TimeUnit.MILLISECONDS.toNanos(idleMillis), IDLE_BATCHES * batchNanos);
+        return stretch(
+                Math.max(TimeUnit.MILLISECONDS.toNanos(idleMillis), IDLE_BATCHES * batchNanos));
     }
 }

@@ -94,6 +94,7 @@ final class HeadDesk {
                         policy.chunkRows(rows, held, stages),
                         policy.chunksInFlight(stages),
                         limits.stallMillis(),
+                        limits.timeoutFactor(),
                         nowNanos);
         generation.begins(held);
         return generation;

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -38,6 +39,7 @@ final class HeadRepairs {
     private final Outbox outbox;
     private final HeadDesk heads;
     private final StageMeter meter;
+    private final EngineLimits limits;
     private final RouteQuestion routes;
     private final Consumer<StageSession> feed;
 
@@ -47,6 +49,7 @@ final class HeadRepairs {
             Outbox outbox,
             HeadDesk heads,
             StageMeter meter,
+            EngineLimits limits,
             RouteQuestion routes,
             Consumer<StageSession> feed) {
         this.table = table;
@@ -54,6 +57,7 @@ final class HeadRepairs {
         this.outbox = outbox;
         this.heads = heads;
         this.meter = meter;
+        this.limits = limits;
         this.routes = routes;
         this.feed = feed;
     }
@@ -235,21 +239,38 @@ final class HeadRepairs {
         if (next.ticket().stages().size() > 1) {
             outbox.send(next.ticket().stages().get(1), open.behind());
         }
-        closeDropped(old, next.ticket(), how.leavers());
+        closeDropped(old, next.ticket(), how.leavers(), keep.positions());
         feed.accept(session);
     }
 
     /** Ends the session where the new route does not go. */
-    private void closeDropped(Ticket old, Ticket next, Set<String> leavers) {
+    private void closeDropped(Ticket old, Ticket next, Set<String> leavers, int positions) {
         for (RouteStage stage : old.stages()) {
             boolean kept =
                     next.stages().stream()
                             .filter(other -> other.workerId().equals(stage.workerId()))
                             .anyMatch(other -> other.span().equals(stage.span()));
             if (!kept) {
-                int millis = leavers.contains(stage.workerId()) ? KvGiving.KEPT_MILLIS : 0;
+                int millis =
+                        leavers.contains(stage.workerId()) ? keepMillis(stage, next, positions) : 0;
                 outbox.send(stage, new Close(old.session(), old.epoch(), millis, true));
             }
         }
+    }
+
+    /**
+     * How long a leaving stage keeps its KV cache. The timeout is stretched only if a successor
+     * will request the cache; otherwise it always runs out, and would only delay the leave.
+     */
+    private int keepMillis(RouteStage leaver, Ticket next, int positions) {
+        boolean requested =
+                positions >= KvTaking.LEAST_POSITIONS
+                        && !RelayEndpoint.relayed(leaver.endpoint())
+                        && next.stages().stream()
+                                .filter(stage -> stage.span().equals(leaver.span()))
+                                .anyMatch(stage -> !RelayEndpoint.relayed(stage.endpoint()));
+        return requested
+                ? Math.toIntExact(limits.stretch(KvGiving.KEPT_MILLIS))
+                : KvGiving.KEPT_MILLIS;
     }
 }

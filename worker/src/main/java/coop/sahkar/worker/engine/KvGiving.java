@@ -20,12 +20,15 @@ final class KvGiving {
     /** Memory that gifts of one stage take together, outside the cache. */
     static final long MOST_BYTES = 2L * Limits.MAX_KV_BYTES;
 
+    private final EngineLimits limits;
     private final SessionTable table;
     private final BatchRun batches;
     private final Outbox outbox;
     private final Stage stage;
 
-    KvGiving(SessionTable table, BatchRun batches, Outbox outbox, Stage stage) {
+    KvGiving(
+            SessionTable table, BatchRun batches, Outbox outbox, Stage stage, EngineLimits limits) {
+        this.limits = limits;
         this.table = table;
         this.batches = batches;
         this.outbox = outbox;
@@ -33,10 +36,12 @@ final class KvGiving {
     }
 
     /** The session goes on elsewhere; what it holds is kept for a moment. */
-    void keep(StageSession session, int millis, long nowNanos) {
+    void keep(StageSession session, long millis, long nowNanos) {
         if (session.gift() == null) {
             batches.forget(session);
-            long most = TimeUnit.MILLISECONDS.toNanos(Math.min(millis, KEPT_MILLIS));
+            // Recurrent state is never requested, so a longer timeout would only delay the leave.
+            long maxMillis = stage.recurrent() ? KEPT_MILLIS : limits.stretch(KEPT_MILLIS);
+            long most = TimeUnit.MILLISECONDS.toNanos(Math.min(millis, maxMillis));
             session.give(new KvGift(nowNanos + most));
         }
     }
@@ -50,7 +55,7 @@ final class KvGiving {
             refuse(heir, next, wanted);
             return;
         }
-        keep(session, KEPT_MILLIS, nowNanos);
+        keep(session, limits.stretch(KEPT_MILLIS), nowNanos);
         ParkedKv kv = parked(session, wanted);
         KvGift gift = session.gift();
         if (kv == null || gift == null || wanted.offset() < 0 || wanted.offset() >= kv.bytes()) {

@@ -32,13 +32,21 @@ final class KvTaking {
     /** Memory for what is on its way to one stage. */
     static final long MOST_BYTES = 2L * Limits.MAX_KV_BYTES;
 
+    private final EngineLimits limits;
     private final SessionTable table;
     private final Stage stage;
     private final Outbox outbox;
     private final Replay replay;
     private final StageMeter meter;
 
-    KvTaking(SessionTable table, Stage stage, Outbox outbox, Replay replay, StageMeter meter) {
+    KvTaking(
+            SessionTable table,
+            Stage stage,
+            Outbox outbox,
+            Replay replay,
+            StageMeter meter,
+            EngineLimits limits) {
+        this.limits = limits;
         this.table = table;
         this.stage = stage;
         this.outbox = outbox;
@@ -159,8 +167,8 @@ final class KvTaking {
         }
         long computing = arrival.most() * meter.prefillRowNanos(MOST_NANOS / arrival.most());
         long patience = Math.clamp(computing, LEAST_NANOS, MOST_NANOS);
-        if (nowNanos - arrival.heardNanos() > SILENCE_NANOS
-                || nowNanos - arrival.beganNanos() > patience) {
+        if (nowNanos - arrival.heardNanos() > limits.stretch(SILENCE_NANOS)
+                || nowNanos - arrival.beganNanos() > limits.stretch(patience)) {
             computeInstead(session, nowNanos);
         }
     }

@@ -7,6 +7,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.engine.StageMessage.Close;
 import coop.sahkar.worker.engine.StageMessage.Frame;
 import coop.sahkar.worker.engine.StageMessage.Frames;
@@ -79,7 +80,8 @@ public final class Rehearsal {
                         EngineLimits.DEFAULT,
                         LogRoom.inMemory(LogRoom.MEMORY_BYTES),
                         BatchPolicy.DEFAULT.withDrafts(0),
-                        new StageMeter(),
+                        new StageMeter(EngineLimits.DEFAULT),
+                        nanoClock,
                         nanoClock,
                         (_, _, _, _) -> {});
     }
@@ -90,7 +92,7 @@ public final class Rehearsal {
      * @param loaded a stage without sessions, on the thread that owns it
      */
     public static void of(LoadedStage loaded) {
-        of(loaded, System::nanoTime);
+        of(loaded, Time.system()::nanoTime);
     }
 
     static void of(LoadedStage loaded, LongSupplier nanoClock) {

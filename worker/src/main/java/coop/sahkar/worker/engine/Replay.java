@@ -23,7 +23,7 @@ final class Replay {
         this.meter = meter;
         this.frameRows = policy.mostChunkRows();
         this.portionBytes = limits.replayBytes();
-        this.againNanos = TimeUnit.MILLISECONDS.toNanos(limits.askAgainMillis());
+        this.againNanos = TimeUnit.MILLISECONDS.toNanos(limits.stretch(limits.askAgainMillis()));
     }
 
     /** Asks for the positions from {@code position} on, unless they are on their way. */

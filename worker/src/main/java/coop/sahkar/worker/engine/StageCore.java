@@ -53,6 +53,10 @@ final class StageCore {
     private final KvTaking taking;
     private final HandOver handOver;
 
+    /**
+     * @param nanoClock the clock of timeouts and timestamps
+     * @param hardwareClock measures how long batches take
+     */
     StageCore(
             LoadedStage loaded,
             Rows rows,
@@ -62,6 +66,7 @@ final class StageCore {
             BatchPolicy wanted,
             StageMeter meter,
             LongSupplier nanoClock,
+            LongSupplier hardwareClock,
             HeadRepairs.RouteQuestion routes) {
         Stage stage = loaded.stage();
         // To be rid of a wrong guess such a stage would compute everything again.
@@ -72,7 +77,7 @@ final class StageCore {
         this.meter = meter;
         this.outbox = new Outbox(links);
         this.table = new SessionTable(stage, limits, logs, meter);
-        this.batches = new BatchRun(stage, policy, rows, nanoClock);
+        this.batches = new BatchRun(stage, policy, rows, hardwareClock);
         this.admission = new Admission(table, shape, limits);
         this.replay = new Replay(outbox, meter, limits, policy);
         this.heads = new HeadDesk(loaded.vocabulary(), policy, limits);
@@ -86,10 +91,11 @@ final class StageCore {
                         heads,
                         meter,
                         nanoClock,
+                        hardwareClock,
                         this::accept,
                         this::refused);
-        this.giving = new KvGiving(table, batches, outbox, stage);
-        this.taking = new KvTaking(table, stage, outbox, replay, meter);
+        this.giving = new KvGiving(table, batches, outbox, stage, limits);
+        this.taking = new KvTaking(table, stage, outbox, replay, meter, limits);
         this.ends = new SessionEnds(table, batches, outbox, heads, admission, giving, nanoClock);
         this.handOver = new HandOver(table, outbox, heads);
         this.repairs =
@@ -99,6 +105,7 @@ final class StageCore {
                         outbox,
                         heads,
                         meter,
+                        limits,
                         routes,
                         session -> feed(session, nanoClock.getAsLong()));
     }
@@ -246,7 +253,7 @@ final class StageCore {
                 heads.tell(session, generation -> generation.checkStall(now));
                 feed(session, now);
             } else if (now - session.activeNanos() > idleNanos
-                    || session.abandoned(now, ORPHAN_NANOS)) {
+                    || session.abandoned(now, limits.stretch(ORPHAN_NANOS))) {
                 ends.end(session, null, 0);
             } else if (session.asked() != SessionRules.NOTHING_ASKED) {
                 replay.ask(session, session.asked(), now);

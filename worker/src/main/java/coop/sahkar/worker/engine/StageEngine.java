@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.Rerouting;
 import java.lang.foreign.Arena;
@@ -8,7 +9,6 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,9 +34,16 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     /** So that others who wait for this processor get it. */
     private static final int TURNS_BETWEEN_YIELDS = 16;
 
+    /** The longest sleep while a prefix is cached: the injected clock may jump past its expiry. */
+    private static final long MAX_IDLE_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    /** Times batches and paces the loop, which must keep turning when the injected clock stops. */
+    private static final Time HARDWARE = Time.system();
+
     /** With a single processor, staying awake would take it from whoever computes. */
     private static final boolean MAY_WATCH = Runtime.getRuntime().availableProcessors() >= 2;
 
+    private final Time time;
     private final String name;
     private final StageFactory factory;
     private final Links links;
@@ -44,8 +51,8 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     private final LogRoom logs;
     private final BatchPolicy policy;
     private final EngineListener listener;
-    private final LongSupplier nanoClock = System::nanoTime;
-    private final StageMeter meter = new StageMeter();
+
+    private final StageMeter meter;
     private final Rhythm rhythm = new Rhythm();
     private final CompletableFuture<StageShape> shape = new CompletableFuture<>();
     private final CompletableFuture<@Nullable Vocabulary> vocabulary = new CompletableFuture<>();
@@ -71,6 +78,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
      * @param logs where it keeps what it has sent
      * @param listener hears of the engine's state
      * @param rerouting where a head asks for other routes
+     * @param time the clock of all timeouts; its factor replaces that of {@code limits}
      */
     public StageEngine(
             String name,
@@ -80,12 +88,15 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             LogRoom logs,
             BatchPolicy policy,
             EngineListener listener,
-            Rerouting rerouting) {
+            Rerouting rerouting,
+            Time time) {
         super(limits, rerouting);
+        this.time = time;
         this.name = name;
         this.factory = factory;
         this.links = links;
-        this.limits = limits;
+        this.limits = limits.withTimeoutFactor(time.timeoutFactor());
+        this.meter = new StageMeter(this.limits);
         this.logs = logs;
         this.policy = policy;
         this.listener = listener;
@@ -112,7 +123,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
 
     @Override
     public boolean offer(StageMessage message) {
-        long now = nanoClock.getAsLong();
+        long now = time.nanoTime();
         vouch(message, meter, links, now);
         return switch (mailbox.offer(new Inbound.FromPeer(message, now))) {
             case TAKEN -> true;
@@ -133,7 +144,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     public StageStats stats() {
         boolean loaded = shape.isDone() && !shape.isCompletedExceptionally();
         int cells = loaded ? shape.join().kvCells() : 0;
-        return meter.read(cells, mailbox.queuedRows(), nanoClock.getAsLong());
+        return meter.read(cells, mailbox.queuedRows(), time.nanoTime());
     }
 
     /**
@@ -146,9 +157,10 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         if (thread == Thread.currentThread() || thread.getState() == Thread.State.NEW) {
             return;
         }
+        long closeMillis = limits.stretch(limits.closeMillis());
         try {
-            if (!thread.join(Duration.ofMillis(limits.closeMillis()))) {
-                LOG.warn("{}: still computing after {} ms", name, limits.closeMillis());
+            if (!thread.join(Duration.ofMillis(closeMillis))) {
+                LOG.warn("{}: still computing after {} ms", name, closeMillis);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -193,7 +205,16 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             Rows rows = new Rows(arena, size.maxRows(), size.width());
             StageCore core =
                     new StageCore(
-                            loaded, rows, links, limits, logs, policy, meter, nanoClock, this::ask);
+                            loaded,
+                            rows,
+                            links,
+                            limits,
+                            logs,
+                            policy,
+                            meter,
+                            time::nanoTime,
+                            HARDWARE::nanoTime,
+                            this::ask);
             enter(EngineState.SERVING, "");
             Problem stopped =
                     Problem.of(
@@ -217,12 +238,12 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     }
 
     private void loop(StageCore core, Foresight foresight) throws InterruptedException {
-        long ticked = nanoClock.getAsLong();
+        long ticked = HARDWARE.nanoTime();
         while (true) {
             if (!watch(core, foresight) && !takeMail(core)) {
                 return;
             }
-            long now = nanoClock.getAsLong();
+            long now = HARDWARE.nanoTime();
             if (now - ticked >= TICK_NANOS) {
                 ticked = now;
                 core.tick();
@@ -238,7 +259,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
 
     /** Takes all that waits, and waits for it first if there is nothing to do; false at the end. */
     private boolean takeMail(StageCore core) throws InterruptedException {
-        long wait = core.ready() ? 0 : core.sessions().isEmpty() ? core.idleNanos() : TICK_NANOS;
+        long wait = core.ready() ? 0 : core.sessions().isEmpty() ? idleNanos(core) : TICK_NANOS;
         taken.addAll(mailbox.take(core.waitingRows(), wait));
         while (!taken.isEmpty()) {
             if (!accept(core, taken.removeFirst())) {
@@ -246,6 +267,11 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             }
         }
         return true;
+    }
+
+    private static long idleNanos(StageCore core) {
+        long nanos = core.idleNanos();
+        return nanos == Long.MAX_VALUE ? nanos : Math.clamp(nanos, TICK_NANOS, MAX_IDLE_NANOS);
     }
 
     /**
@@ -256,7 +282,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
      * @return whether the next one came and was computed
      */
     private boolean watch(StageCore core, Foresight foresight) {
-        long began = nanoClock.getAsLong();
+        long began = HARDWARE.nanoTime();
         boolean waits = MAY_WATCH && !core.ready() && core.work().takeLone();
         if (waits) {
             rhythm.waits(began);
@@ -283,16 +309,16 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     @SuppressWarnings("ThreadPriorityCheck") // lets whoever computes have the processor
     private boolean awaitMail(long began) {
         awake = true;
-        mailbox.sleep(rhythm.napNanos() - (nanoClock.getAsLong() - began));
+        mailbox.sleep(rhythm.napNanos() - (HARDWARE.nanoTime() - began));
         if (mailbox.empty()) {
             links.rehearse();
         }
-        mailNanos = nanoClock.getAsLong();
+        mailNanos = HARDWARE.nanoTime();
         long rehearsed = mailNanos;
         long inVain = mailNanos;
         for (int turn = 1; mailbox.empty(); turn++) {
             inVain = mailNanos;
-            mailNanos = nanoClock.getAsLong();
+            mailNanos = HARDWARE.nanoTime();
             if (mailNanos - began > Rhythm.MOST_NANOS) {
                 sleepsFromNow();
                 return false;
@@ -309,7 +335,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                 }
             }
         }
-        rhythm.found(nanoClock.getAsLong() - inVain);
+        rhythm.found(HARDWARE.nanoTime() - inVain);
         return true;
     }
 
@@ -324,7 +350,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     }
 
     private boolean accept(StageCore core, Inbound inbound) {
-        meter.begins(0, nanoClock.getAsLong()); // to bring a long chat back takes a while as well
+        meter.begins(0, time.nanoTime()); // to bring a long chat back takes a while as well
         try {
             inbound.handTo(core);
         } finally {

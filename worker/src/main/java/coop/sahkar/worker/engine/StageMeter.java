@@ -49,6 +49,7 @@ final class StageMeter {
     final AtomicInteger restingCells = new AtomicInteger();
     final AtomicLong restingBytes = new AtomicLong();
 
+    private final EngineLimits limits;
     private final AtomicLong rows = new AtomicLong();
     private final AtomicLong batches = new AtomicLong();
     private final Histogram hops = new Histogram();
@@ -76,12 +77,17 @@ final class StageMeter {
     /** Decode batches of one interval. */
     private record Interval(long endNanos, long batches, long nanos) {}
 
+    StageMeter(EngineLimits limits) {
+        this.limits = limits;
+    }
+
     /**
      * The engine has something to do from now on: a batch of so many rows, or a message, with none.
      */
     void begins(int count, long nowNanos) {
         long promised = count * prefillRowNanos(UNKNOWN_ROW_NANOS);
-        busyUntilNanos = nowNanos + Math.max(LEAST_PATIENCE_NANOS, SLOW_TIMES * promised);
+        busyUntilNanos =
+                nowNanos + limits.stretch(Math.max(LEAST_PATIENCE_NANOS, SLOW_TIMES * promised));
     }
 
     /** That is over, whatever came of it. */

@@ -20,7 +20,7 @@ public final class SteppedEngine extends EngineInbox {
     /** How often time is looked at while there are sessions, as in {@link StageEngine}. */
     public static final long TICK_MILLIS = StageEngine.TICK_MILLIS;
 
-    private final StageMeter meter = new StageMeter();
+    private final StageMeter meter;
     private final StageShape shape;
     private final LongSupplier nanoClock;
     private final StageCore core;
@@ -154,8 +154,10 @@ public final class SteppedEngine extends EngineInbox {
         this.shape = loaded.stage().shape();
         this.nanoClock = nanoClock;
         this.links = links;
+        this.meter = new StageMeter(limits);
         this.tickedNanos = nanoClock.getAsLong();
         Rows rows = new Rows(Arena.ofAuto(), shape.maxRows(), shape.width());
+        LongSupplier pacedClock = () -> nanoClock.getAsLong() - computesNanos;
         this.core =
                 new StageCore(
                         new LoadedStage(new Paced(loaded.stage()), loaded.vocabulary()),
@@ -165,7 +167,8 @@ public final class SteppedEngine extends EngineInbox {
                         logs,
                         policy,
                         meter,
-                        () -> nanoClock.getAsLong() - computesNanos,
+                        pacedClock,
+                        pacedClock,
                         this::ask);
     }
 

@@ -43,6 +43,7 @@ public final class HeadGeneration {
     private final int chunkRows;
     private final int windowRows;
     private final long stallMillis;
+    private final int timeoutFactor;
     private final long startedNanos;
     private final int startedIn;
     private final int restMillis;
@@ -83,6 +84,7 @@ public final class HeadGeneration {
      * @param chunkRows most positions in one chunk
      * @param chunksInFlight most chunks that the tail has not acknowledged
      * @param stallMillis how long it may stand still before it fails
+     * @param timeoutFactor multiplies the stall timeout and those of the route's failure detection
      * @param nowNanos the time
      */
     public HeadGeneration(
@@ -91,11 +93,12 @@ public final class HeadGeneration {
             int chunkRows,
             int chunksInFlight,
             long stallMillis,
+            int timeoutFactor,
             long nowNanos) {
         this.ticket = start.ticket().ticket();
         this.drafter = start.drafter();
-        this.repair = new Repair(start.ticket());
-        this.watch = new RouteWatch(ticket.stages().size(), nowNanos);
+        this.repair = new Repair(start.ticket(), timeoutFactor);
+        this.watch = new RouteWatch(ticket.stages().size(), timeoutFactor, nowNanos);
         this.vocabulary = vocabulary;
         this.text = start.text();
         this.sink = start.sink();
@@ -108,6 +111,7 @@ public final class HeadGeneration {
         this.chunkRows = chunkRows;
         this.windowRows = Math.multiplyExact(chunkRows, chunksInFlight);
         this.stallMillis = stallMillis;
+        this.timeoutFactor = timeoutFactor;
         this.startedNanos = nowNanos;
         this.startedIn = ticket.epoch();
         this.restMillis = start.restMillis();
@@ -405,7 +409,7 @@ public final class HeadGeneration {
     /** On slow machines a chunk's trip takes long though nothing is wrong. */
     private long patienceMillis() {
         long tripMillis = TimeUnit.NANOSECONDS.toMillis(slowestNanos) * ticket.stages().size();
-        return Math.max(stallMillis, PATIENCE_TRIPS * tripMillis);
+        return timeoutFactor * Math.max(stallMillis, PATIENCE_TRIPS * tripMillis);
     }
 
     private void commit(StageMessage.Token chosen, long nowNanos) {

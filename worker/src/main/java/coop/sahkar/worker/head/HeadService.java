@@ -5,6 +5,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.DetokenizeReply;
 import coop.sahkar.proto.v1.DetokenizeRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -23,10 +24,8 @@ import io.grpc.stub.StreamObserver;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.LongSupplier;
 
 /**
  * The gRPC service through which coordinators run generations from this worker's heads. Runs on
@@ -42,19 +41,15 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     private final HeadHost host;
     private final SessionDirectory directory;
     private final String workerId;
-    private final LongSupplier clockMillis;
+    private final Time time;
     private final TokenDesk tokens;
 
-    /**
-     * @param clockMillis Unix time
-     */
-    public HeadService(
-            String workerId, HeadHost host, SessionDirectory directory, LongSupplier clockMillis) {
+    public HeadService(String workerId, HeadHost host, SessionDirectory directory, Time time) {
         this.workerId = workerId;
         this.host = host;
         this.directory = directory;
         this.tokens = new TokenDesk(host, directory);
-        this.clockMillis = clockMillis;
+        this.time = time;
     }
 
     @Override
@@ -142,19 +137,19 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     /** Every head of a session makes the same prompt, whatever its own clock says. */
     private long askedAtMillis(RunRequest request) {
         long asked = request.getAskedAtMillis();
-        return asked > 0 && asked < MOST_MILLIS ? asked : clockMillis.getAsLong();
+        return asked > 0 && asked < MOST_MILLIS ? asked : time.unixMillis();
     }
 
     /** How long the generation goes on when its gateway is lost. */
-    private static long orphanMillis(RunRequest request) {
-        return Math.clamp(request.getOrphanMillis(), 0, MOST_ORPHAN_MILLIS);
+    private long orphanMillis(RunRequest request) {
+        return Math.clamp(request.getOrphanMillis(), 0, time.stretch(MOST_ORPHAN_MILLIS));
     }
 
-    private static void later(long millis, Runnable what) {
+    private void later(long millis, Runnable what) {
         if (millis == 0) {
             what.run();
         } else {
-            CompletableFuture.delayedExecutor(millis, TimeUnit.MILLISECONDS).execute(what);
+            var _ = time.timer().schedule(what, millis, TimeUnit.MILLISECONDS);
         }
     }
 
@@ -184,7 +179,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
 
     @Override
     public void tokenize(TokenizeRequest request, StreamObserver<TokenizeReply> answer) {
-        answer.onNext(tokens.tokenize(request, date(clockMillis.getAsLong())));
+        answer.onNext(tokens.tokenize(request, date(time.unixMillis())));
         answer.onCompleted();
     }
 

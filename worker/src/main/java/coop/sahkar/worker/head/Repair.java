@@ -83,6 +83,7 @@ public final class Repair {
 
     private static final Rest REST = new Rest();
 
+    private final int timeoutFactor;
     private final TreeMap<String, Long> lostNanos = new TreeMap<>();
     private final TreeMap<String, Long> leavingNanos = new TreeMap<>();
     private SealedTicket open;
@@ -101,8 +102,14 @@ public final class Repair {
     /** Whether what is asked for is no more than a wish: the route is whole. */
     private boolean wish;
 
-    /** Looks after a route that was just opened. */
-    public Repair(SealedTicket route) {
+    /**
+     * Looks after a route that was just opened.
+     *
+     * @param timeoutFactor multiplies the timeouts for a coordinator's reply and for a leaving
+     *     worker's next notice, but not the search for a route
+     */
+    public Repair(SealedTicket route, int timeoutFactor) {
+        this.timeoutFactor = timeoutFactor;
         this.open = route;
         this.newest = route;
     }
@@ -177,7 +184,7 @@ public final class Repair {
         return switch (state) {
             case WHOLE, GIVEN_UP -> REST;
             case ASKING ->
-                    nowNanos - turnNanos < ANSWER_NANOS
+                    nowNanos - turnNanos < timeoutFactor * ANSWER_NANOS
                             ? REST
                             : none(
                                     Problem.of(
@@ -242,7 +249,7 @@ public final class Repair {
     private Set<String> avoid(long nowNanos) {
         long returns = inVain ? FORGIVEN_NANOS : RETURN_NANOS;
         lostNanos.values().removeIf(at -> nowNanos - at >= returns);
-        leavingNanos.values().removeIf(at -> nowNanos - at >= RETURN_NANOS);
+        leavingNanos.values().removeIf(at -> nowNanos - at >= timeoutFactor * RETURN_NANOS);
         Set<String> avoid = new TreeSet<>(lostNanos.keySet());
         if (wish) {
             avoid.addAll(leavingNanos.keySet());

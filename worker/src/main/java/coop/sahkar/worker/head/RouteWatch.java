@@ -78,6 +78,7 @@ public final class RouteWatch {
 
     private static final Fine FINE = new Fine();
 
+    private final int timeoutFactor;
     private final ArrayDeque<Long> trips = new ArrayDeque<>();
     private @Nullable ProbeAnswer[] answers = new ProbeAnswer[0];
     private @Nullable ProbeAnswer[] before = new ProbeAnswer[0];
@@ -96,8 +97,13 @@ public final class RouteWatch {
     private boolean hedging;
     private boolean deaf;
 
-    /** Begins to watch a route of so many stages. */
-    public RouteWatch(int stages, long nowNanos) {
+    /**
+     * Begins to watch a route of so many stages.
+     *
+     * @param timeoutFactor multiplies all deadlines, and the trip time that counts as slow
+     */
+    public RouteWatch(int stages, int timeoutFactor, long nowNanos) {
+        this.timeoutFactor = timeoutFactor;
         rerouted(stages, nowNanos);
     }
 
@@ -171,7 +177,7 @@ public final class RouteWatch {
         long slowest = trips.stream().mapToLong(Long::longValue).max().orElse(0);
         long silent = Math.max(SILENT_TRIPS * usualNanos(), SILENT_SLOWEST * slowest);
         long learnt = trips.isEmpty() ? FIRST_NANOS : Math.max(FLOOR_NANOS, silent);
-        return Math.min(CEILING_NANOS, learnt << patience);
+        return timeoutFactor * Math.min(CEILING_NANOS, learnt << patience);
     }
 
     /** The median of the recent trips; 0 before the first. */
@@ -181,14 +187,14 @@ public final class RouteWatch {
 
     private long answerNanos(long batchNanos) {
         long usual = Math.max(ANSWER_BATCHES * batchNanos, ANSWER_TRIPS * usualNanos());
-        return Math.clamp(usual, ANSWER_FLOOR_NANOS, ANSWER_CEILING_NANOS);
+        return timeoutFactor * Math.clamp(usual, ANSWER_FLOOR_NANOS, ANSWER_CEILING_NANOS);
     }
 
     private boolean slow() {
+        long slowNanos = timeoutFactor * Math.max(FLOOR_NANOS, SLOW_TIMES * promisedNanos);
         return promisedNanos > 0
                 && trips.size() == TRIPS
-                && trips.stream()
-                        .allMatch(trip -> trip > FLOOR_NANOS && trip > SLOW_TIMES * promisedNanos);
+                && trips.stream().allMatch(trip -> trip > slowNanos);
     }
 
     private ProbeAll probe(long nowNanos) {
@@ -272,7 +278,7 @@ public final class RouteWatch {
     }
 
     private boolean learnable() {
-        return deadlineNanos() < CEILING_NANOS;
+        return deadlineNanos() < timeoutFactor * CEILING_NANOS;
     }
 
     private boolean grew() {

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.hub;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.web.Patience;
 import coop.sahkar.worker.web.Web;
 import java.io.IOException;
@@ -8,7 +9,6 @@ import java.net.URLEncoder;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -31,9 +31,16 @@ public final class Hub {
     private static final JsonMapper JSON = JsonMapper.builder().build();
     private static final Pattern SHA256 = Pattern.compile("[0-9a-f]{64}");
 
+    private final Time time;
     private final Web web;
 
+    /** A hub client on the system clock. */
     public Hub(Web web) {
+        this(web, Time.system());
+    }
+
+    public Hub(Web web, Time time) {
+        this.time = time;
         this.web = web;
     }
 
@@ -174,7 +181,7 @@ public final class Hub {
                 if (!passing || i == TRIES) {
                     return answer;
                 }
-                pause = Math.max(pause, Patience.asked(answer.headers(), Instant.now()).toMillis());
+                pause = Math.max(pause, Patience.asked(answer.headers(), time.now()).toMillis());
             } catch (IOException e) {
                 if (i == TRIES) {
                     throw new HubException(
@@ -185,18 +192,20 @@ public final class Hub {
                             e);
                 }
             }
-            TimeUnit.MILLISECONDS.sleep(pause);
+            time.sleep(pause, TimeUnit.MILLISECONDS);
         }
     }
 
-    private HttpResponse<String> follow(URI address, Duration time)
+    private HttpResponse<String> follow(URI address, Duration timeout)
             throws IOException, InterruptedException {
         URI at = address;
         for (int i = 0; i <= Web.MAX_REDIRECTS; i++) {
             HttpResponse<String> answer =
                     web.client()
                             .send(
-                                    web.request(at).timeout(time).build(),
+                                    web.request(at)
+                                            .timeout(timeout.multipliedBy(time.timeoutFactor()))
+                                            .build(),
                                     HttpResponse.BodyHandlers.ofString());
             Optional<URI> next = Web.redirect(at, answer.statusCode(), answer.headers());
             if (next.isEmpty()) {

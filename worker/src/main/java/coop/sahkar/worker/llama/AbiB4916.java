@@ -7,6 +7,7 @@ import static java.lang.foreign.ValueLayout.JAVA_BOOLEAN;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
+import coop.sahkar.proto.time.Time;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
 import java.lang.invoke.MethodHandle;
@@ -171,9 +172,9 @@ final class AbiB4916 extends LlamaAbi {
     @Override
     void beforeComputing() {
         // Whoever passed the input on is about to leave: to sleep would take longer.
-        long began = System.nanoTime();
+        long began = Time.system().nanoTime();
         while (!TURN.tryLock()) {
-            if (System.nanoTime() - began > MOST_SPINNING_NANOS) {
+            if (Time.system().nanoTime() - began > MOST_SPINNING_NANOS) {
                 TURN.lock();
                 return;
             }

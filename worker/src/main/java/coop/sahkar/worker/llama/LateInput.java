@@ -5,6 +5,7 @@ import static java.lang.foreign.ValueLayout.JAVA_INT_UNALIGNED;
 import static java.lang.foreign.ValueLayout.JAVA_LONG_UNALIGNED;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
 import java.lang.foreign.Arena;
@@ -171,7 +172,7 @@ final class LateInput {
         } catch (StageException | RuntimeException | Error e) {
             failure = e;
         }
-        cameNanos = System.nanoTime();
+        cameNanos = Time.system().nanoTime();
         return came;
     }
 
@@ -191,7 +192,7 @@ final class LateInput {
         } catch (StageException | RuntimeException | Error e) {
             failure = e;
         }
-        cameNanos = System.nanoTime();
+        cameNanos = Time.system().nanoTime();
         return came;
     }
 

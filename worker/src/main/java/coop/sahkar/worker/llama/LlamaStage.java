@@ -1,6 +1,7 @@
 package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.engine.ParkedKv;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.Sampling;
@@ -210,7 +211,7 @@ public final class LlamaStage implements Stage {
         MemorySegment filled = batch.of(row);
         tap.arm(
                 shape.tail() ? 0 : row.hidden.byteSize(),
-                () -> made.accept(System.nanoTime() - late.cameNanos()));
+                () -> made.accept(Time.system().nanoTime() - late.cameNanos()));
         int code;
         try {
             late.await(() -> source.test(row), () -> admit(row));
@@ -231,7 +232,7 @@ public final class LlamaStage implements Stage {
             throw new IllegalStateException("what a batch made went nowhere", tap.failure());
         }
         if (shape.tail()) {
-            made.accept(System.nanoTime() - late.cameNanos());
+            made.accept(Time.system().nanoTime() - late.cameNanos());
         }
         return true;
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.peers;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.PeerGrpc;
@@ -24,10 +25,12 @@ final class GrpcPings implements Pings {
     private static final int MAX_REPLY_BYTES = 1024;
     private static final long IDLE_MINUTES = 2;
 
+    private final Time time;
     private final TreeMap<String, ManagedChannel> channels = new TreeMap<>();
     private final Transport transport;
 
-    GrpcPings(Transport transport) {
+    GrpcPings(Transport transport, Time time) {
+        this.time = time;
         this.transport = transport;
     }
 
@@ -37,12 +40,13 @@ final class GrpcPings implements Pings {
             ManagedChannel channel = channels.computeIfAbsent(peer.endpoint(), this::channel);
             long least = Long.MAX_VALUE;
             for (int trip = 0; trip < TRIPS; trip++) {
-                long sent = System.nanoTime();
+                long sent = Time.system().nanoTime();
                 PingReply reply =
                         PeerGrpc.newBlockingStub(channel)
-                                .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS)
+                                .withDeadlineAfter(
+                                        time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS)
                                 .ping(PingRequest.getDefaultInstance());
-                least = Math.min(least, System.nanoTime() - sent);
+                least = Math.min(least, Time.system().nanoTime() - sent);
                 if (!reply.getWorkerId().equals(peer.workerId())) {
                     return OptionalLong.empty();
                 }

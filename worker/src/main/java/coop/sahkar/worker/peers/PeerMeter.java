@@ -1,9 +1,9 @@
 package coop.sahkar.worker.peers;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.util.List;
 import java.util.SortedMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
@@ -27,9 +27,7 @@ public final class PeerMeter implements AutoCloseable {
 
     private final Pings pings;
     private final BiConsumer<String, SortedMap<String, Integer>> told;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("peer-latency").factory());
+    private final ScheduledExecutorService thread;
     private final PeerBook book = new PeerBook();
     private int pauseMillis = MOST_PAUSE_MILLIS;
     private @Nullable Future<?> next;
@@ -41,12 +39,14 @@ public final class PeerMeter implements AutoCloseable {
      *     id, 0 where it cannot be reached; called on the meter's thread after each round
      * @param transport how peers are dialled
      */
-    public PeerMeter(BiConsumer<String, SortedMap<String, Integer>> told, Transport transport) {
-        this(new GrpcPings(transport), told);
+    public PeerMeter(
+            BiConsumer<String, SortedMap<String, Integer>> told, Transport transport, Time time) {
+        this(new GrpcPings(transport, time), told, time);
     }
 
-    PeerMeter(Pings pings, BiConsumer<String, SortedMap<String, Integer>> told) {
+    PeerMeter(Pings pings, BiConsumer<String, SortedMap<String, Integer>> told, Time time) {
         this.pings = pings;
+        this.thread = time.newScheduler("peer-latency");
         this.told = told;
     }
 

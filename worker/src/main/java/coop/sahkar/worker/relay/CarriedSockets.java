@@ -1,5 +1,6 @@
 package coop.sahkar.worker.relay;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.RelayChunk;
@@ -25,6 +26,7 @@ final class CarriedSockets implements AutoCloseable {
     private static final long KEEP_ALIVE_SECONDS = 10;
     private static final long KEEP_ALIVE_TIMEOUT_SECONDS = 5;
 
+    private final Time time;
     private final ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
     private final Set<CarriedSocket> open = ConcurrentHashMap.newKeySet();
 
@@ -33,7 +35,8 @@ final class CarriedSockets implements AutoCloseable {
     /**
      * @param transport how coordinators are dialled
      */
-    CarriedSockets(Transport transport) {
+    CarriedSockets(Transport transport, Time time) {
+        this.time = time;
         this.transport = transport;
     }
 
@@ -44,7 +47,7 @@ final class CarriedSockets implements AutoCloseable {
                 .disableRetry()
                 .executor(threads)
                 .keepAliveTime(KEEP_ALIVE_SECONDS, TimeUnit.SECONDS)
-                .keepAliveTimeout(KEEP_ALIVE_TIMEOUT_SECONDS, TimeUnit.SECONDS)
+                .keepAliveTimeout(time.stretch(KEEP_ALIVE_TIMEOUT_SECONDS), TimeUnit.SECONDS)
                 .build();
     }
 

@@ -2,6 +2,7 @@ package coop.sahkar.worker.relay;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.RelayAnswer;
 import coop.sahkar.proto.v1.RelayAttachRequest;
 import coop.sahkar.proto.v1.RelayCall;
@@ -33,6 +34,7 @@ final class RelayListener {
     private static final long MAX_WAIT_MILLIS = 10_000;
     private static final int CONNECT_MILLIS = 2_000;
 
+    private final Time time;
     private final String workerId;
     private final String coordinator;
     private final InetSocketAddress own;
@@ -50,7 +52,9 @@ final class RelayListener {
             InetSocketAddress own,
             Supplier<ByteString> token,
             CarriedSockets sockets,
-            ScheduledExecutorService thread) {
+            ScheduledExecutorService thread,
+            Time time) {
+        this.time = time;
         this.workerId = workerId;
         this.coordinator = coordinator;
         this.own = own;
@@ -107,7 +111,7 @@ final class RelayListener {
     private void answer(long call) {
         Socket socket = new Socket();
         try {
-            socket.connect(own, CONNECT_MILLIS);
+            socket.connect(own, Math.toIntExact(time.stretch(CONNECT_MILLIS)));
         } catch (IOException e) {
             LOG.warn("a relayed call did not reach this worker's own port: {}", e.getMessage());
             return; // the coordinator ends a call that is not taken

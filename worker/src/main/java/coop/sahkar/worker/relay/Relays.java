@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.RelayChunk;
 import coop.sahkar.proto.v1.RelayDial;
@@ -17,7 +18,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -31,20 +31,21 @@ public final class Relays implements RelayPath, AutoCloseable {
     /** A link that is prepared is dialled by then, or never. */
     private static final int DIAL_MILLIS = 5_000;
 
+    private final Time time;
     private final String workerId;
     private final CarriedSockets sockets;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("relay").factory());
+    private final ScheduledExecutorService thread;
     private final Map<String, ByteString> tokens = new ConcurrentHashMap<>();
     private final Map<String, RelayListener> listeners = new ConcurrentHashMap<>();
 
     /**
      * @param transport how coordinators are dialled
      */
-    public Relays(String workerId, Transport transport) {
+    public Relays(String workerId, Transport transport, Time time) {
+        this.time = time;
         this.workerId = workerId;
-        this.sockets = new CarriedSockets(transport);
+        this.sockets = new CarriedSockets(transport, time);
+        this.thread = time.newScheduler("relay");
     }
 
     /**
@@ -76,7 +77,8 @@ public final class Relays implements RelayPath, AutoCloseable {
                         own,
                         () -> tokens.getOrDefault(coordinator, ByteString.EMPTY),
                         sockets,
-                        thread);
+                        thread,
+                        time);
         listeners.put(coordinator, made);
         made.start();
     }
@@ -93,7 +95,7 @@ public final class Relays implements RelayPath, AutoCloseable {
     public InetSocketAddress open(RelayEndpoint to, SealedTicket ticket) throws IOException {
         RelayChunk dial = chunk(dial(to).setTicket(Tickets.toWire(ticket)));
         ServerSocket door = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
-        door.setSoTimeout(DIAL_MILLIS);
+        door.setSoTimeout(Math.toIntExact(time.stretch(DIAL_MILLIS)));
         Thread.ofVirtual().name("relay-dial").start(() -> accept(door, to, dial));
         return new InetSocketAddress(door.getInetAddress(), door.getLocalPort());
     }

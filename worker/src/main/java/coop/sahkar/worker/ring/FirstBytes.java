@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
@@ -30,7 +31,7 @@ final class FirstBytes implements InternalProtocolNegotiator.ProtocolNegotiator 
      * @param links makes the end of a link for a worker that has dialled
      * @param transport whether the bytes are encrypted
      */
-    FirstBytes(Supplier<SocketLink> links, Transport transport, RingCounters counters) {
+    FirstBytes(Supplier<SocketLink> links, Transport transport, RingCounters counters, Time time) {
         this.links = links;
         this.handshakes =
                 transport
@@ -38,7 +39,8 @@ final class FirstBytes implements InternalProtocolNegotiator.ProtocolNegotiator 
                         .map(tls ->
                                 new Handshakes(
                                         tls.serving(PeerRule.any(Role.WORKER, Role.COORDINATOR)),
-                                        counters))
+                                        counters,
+                                        time))
                         .orElse(null);
     }
 

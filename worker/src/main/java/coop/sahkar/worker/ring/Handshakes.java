@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
 import io.grpc.Attributes;
@@ -14,6 +15,7 @@ import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandler;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslHandshakeCompletionEvent;
 import java.net.SocketAddress;
 import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -33,11 +35,13 @@ final class Handshakes {
 
     private static final Logger log = LoggerFactory.getLogger(Handshakes.class);
 
+    private final Time time;
     private final SslContext tls;
     private final RingCounters counters;
     private final HalfOpen halfOpen = new HalfOpen();
 
-    Handshakes(SslContext tls, RingCounters counters) {
+    Handshakes(SslContext tls, RingCounters counters, Time time) {
+        this.time = time;
         this.tls = tls;
         this.counters = counters;
     }
@@ -69,6 +73,7 @@ final class Handshakes {
         private final Function<@Nullable Object, ChannelHandler> then;
         private @Nullable ProtocolNegotiationEvent beginning;
         private @Nullable SocketAddress counted;
+        private @Nullable Future<?> timeout;
 
         Gate(Function<@Nullable Object, ChannelHandler> then) {
             this.then = then;
@@ -84,8 +89,22 @@ final class Handshakes {
             }
             counted = from;
             SslHandler handler = tls.newHandler(ctx.alloc(), THREADS);
-            handler.setHandshakeTimeoutMillis(NodeTls.HANDSHAKE_MILLIS);
+            handler.setHandshakeTimeoutMillis(0); // timed below, on the injected clock
+            timeout =
+                    time.timer()
+                            .schedule(
+                                    () -> ctx.executor().execute(() -> timedOut(ctx)),
+                                    time.stretch(NodeTls.HANDSHAKE_MILLIS),
+                                    TimeUnit.MILLISECONDS);
             ctx.pipeline().addBefore(ctx.name(), null, handler);
+        }
+
+        /** Closing fails the handshake, which counts the peer as refused. */
+        private void timedOut(ChannelHandlerContext ctx) {
+            if (counted != null) {
+                log.info("A handshake with {} timed out", counted);
+                var _ = ctx.close();
+            }
         }
 
         @Override
@@ -100,6 +119,9 @@ final class Handshakes {
         }
 
         private void done() {
+            if (timeout != null) {
+                timeout.cancel(false);
+            }
             SocketAddress from = counted;
             if (from != null) {
                 counted = null;

@@ -5,12 +5,15 @@ import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.v1.LinkHello;
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
 import coop.sahkar.worker.engine.StageInbox;
+import coop.sahkar.worker.engine.StageMessage;
 import io.grpc.netty.shaded.io.netty.channel.ChannelFuture;
 import io.grpc.netty.shaded.io.netty.handler.ssl.SslContext;
 import java.net.InetSocketAddress;
@@ -18,14 +21,23 @@ import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * One dialled link, from the dial to the break; never used again after that. Messages wait in a
  * bounded queue until the peer has welcomed the link, and while the network takes no more.
  */
 final class OutboundLink {
+    private static final Logger log = LoggerFactory.getLogger(OutboundLink.class);
+
     /** Where a link stands. */
     private enum State {
         /** The peer has not answered the hello yet; messages wait. */
@@ -36,6 +48,7 @@ final class OutboundLink {
         BROKEN
     }
 
+    private final Time time;
     private final PeerAddress peer;
     private final RingOptions options;
     private final RingCounters counters;
@@ -44,10 +57,12 @@ final class OutboundLink {
     // All below: guarded by this.
     private final Queue<Addressed> queue = new ArrayDeque<>();
     private long queuedBytes;
+    private CompletableFuture<@Nullable Void> flushed = CompletableFuture.completedFuture(null);
     private State state = State.DIALLING;
     private HiddenCodec codec = HiddenCodec.F32;
     private List<HiddenCodec> offered = List.of();
     private boolean welcomed;
+    private boolean carriesKv;
     private @Nullable SocketLink socket;
 
     /**
@@ -57,7 +72,9 @@ final class OutboundLink {
             PeerAddress peer,
             RingOptions options,
             RingCounters counters,
-            BiConsumer<OutboundLink, String> onBroken) {
+            BiConsumer<OutboundLink, String> onBroken,
+            Time time) {
+        this.time = time;
         this.peer = peer;
         this.options = options;
         this.counters = counters;
@@ -94,7 +111,7 @@ final class OutboundLink {
             InetSocketAddress address,
             List<HiddenCodec> codecs,
             @Nullable SslContext tls) {
-        SocketLink link = new SocketLink(options, lent);
+        SocketLink link = new SocketLink(options, lent, time);
         synchronized (this) {
             if (state != State.DIALLING) {
                 return;
@@ -103,7 +120,12 @@ final class OutboundLink {
         }
         link.own(new Connection());
         loop.dial(
-                address, options.dialTimeoutMillis(), tls, link, failure -> dialled(link, failure));
+                address,
+                dialTimeoutMillis(),
+                time.stretch(NodeTls.HANDSHAKE_MILLIS),
+                tls,
+                link,
+                failure -> dialled(link, failure));
     }
 
     private void dialled(SocketLink link, @Nullable Throwable failure) {
@@ -132,6 +154,7 @@ final class OutboundLink {
     void send(Addressed message) {
         String overflow;
         synchronized (this) {
+            carriesKv |= message.message() instanceof StageMessage.KvPart;
             switch (state) {
                 case BROKEN -> {
                     return;
@@ -158,6 +181,9 @@ final class OutboundLink {
             return "%d messages (%d bytes) wait for it, which is as much as may"
                     .formatted(queue.size(), queuedBytes);
         }
+        if (queue.isEmpty()) {
+            flushed = new CompletableFuture<>();
+        }
         queue.add(message);
         queuedBytes += bytes;
         return null;
@@ -176,6 +202,13 @@ final class OutboundLink {
             queuedBytes -= MessagePublisher.queuedBytes(message.message());
             write(message);
         }
+        if (queue.isEmpty()) {
+            flushed.complete(null);
+        }
+    }
+
+    long dialTimeoutMillis() {
+        return time.stretch(options.dialTimeoutMillis());
     }
 
     /** Breaks the link if the peer has not welcomed it. */
@@ -185,7 +218,7 @@ final class OutboundLink {
             waiting = state == State.DIALLING;
         }
         if (waiting) {
-            fail("it did not answer within %d ms".formatted(options.dialTimeoutMillis()));
+            fail("it did not answer within %d ms".formatted(dialTimeoutMillis()));
         }
     }
 
@@ -201,6 +234,32 @@ final class OutboundLink {
             counters.brokenLinks.increment();
             abandon();
             onBroken.accept(this, reason);
+        }
+    }
+
+    /** How long closing waits for the peer; stretched where it could lose a KV cache. */
+    synchronized long closeMillis() {
+        return carriesKv ? time.stretch(RingOptions.CLOSE_MILLIS) : RingOptions.CLOSE_MILLIS;
+    }
+
+    /**
+     * Waits for the queue to empty if the link has carried a KV cache. A leaving worker closes
+     * right after its last transfer, perhaps while the link is still being dialled.
+     */
+    void flushKv() {
+        Future<?> pending;
+        synchronized (this) {
+            if (!carriesKv) {
+                return;
+            }
+            pending = flushed;
+        }
+        try {
+            pending.get(closeMillis(), TimeUnit.MILLISECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            log.info("The KV cache for {} was not sent in time and will be recomputed", peer);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
         }
     }
 
@@ -220,6 +279,7 @@ final class OutboundLink {
         state = State.BROKEN;
         queue.clear();
         queuedBytes = 0;
+        flushed.complete(null);
         return true;
     }
 

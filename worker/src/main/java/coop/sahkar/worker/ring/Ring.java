@@ -1,6 +1,7 @@
 package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.PoolClock;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.worker.engine.Links;
@@ -10,7 +11,6 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.security.PublicKey;
 import java.util.List;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
 
 /** This worker's place in the ring: links out, links in, and the sessions that use them. */
 public final class Ring implements AutoCloseable {
+    private final Time time;
     private final RingOptions options;
     private final Transport transport;
     private final RingCounters counters = new RingCounters();
@@ -33,30 +34,22 @@ public final class Ring implements AutoCloseable {
      * @param keys public key of a ticket's key id, or null when it is not known
      * @param relay the way to workers that can't be dialled
      * @param transport how links are made
-     * @param clock tickets expire by it, and sessions of which nothing is heard
+     * @param time the clock of all link timeouts, and of the expiry of tickets and idle sessions
      */
     public Ring(
             RingOptions options,
             Function<String, @Nullable PublicKey> keys,
             RelayPath relay,
             Transport transport,
-            PoolClock clock) {
+            Time time) {
+        this.time = time;
         this.options = options;
         this.transport = transport;
-        this.directory = new SessionDirectory(options, keys, clock);
-        this.scheduler =
-                Executors.newSingleThreadScheduledExecutor(
-                        Thread.ofPlatform().daemon().name("ring-timer").factory());
+        this.directory = new SessionDirectory(options, keys, PoolClock.from(time));
+        this.scheduler = time.newScheduler("ring-timer");
         this.links =
                 new RingLinks(
-                        options,
-                        directory,
-                        counters,
-                        scheduler,
-                        System::nanoTime,
-                        loop,
-                        lent,
-                        relay,
+                        options, directory, counters, scheduler, time, loop, lent, relay,
                         transport);
         this.service =
                 new RingService(
@@ -65,7 +58,8 @@ public final class Ring implements AutoCloseable {
                         new MessageAdapter(options.workerId(), directory, links, counters),
                         counters,
                         scheduler,
-                        lent);
+                        lent,
+                        time);
         transport.tls().ifPresent(tls -> watch(tls.revocations()));
     }
 
@@ -82,7 +76,8 @@ public final class Ring implements AutoCloseable {
     public RingServer listen(InetSocketAddress bind, List<BindableService> others)
             throws IOException {
         RingServer started =
-                RingServer.start(options, loop, service::link, bind, others, transport, counters);
+                RingServer.start(
+                        options, loop, service::link, bind, others, transport, counters, time);
         server = started;
         InetAddress own = bind.getAddress();
         boolean anywhere = own == null || own.isAnyLocalAddress();

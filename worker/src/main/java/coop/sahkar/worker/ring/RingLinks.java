@@ -4,6 +4,7 @@ import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Revocations;
 import coop.sahkar.proto.tls.Transport;
@@ -18,12 +19,12 @@ import java.net.InetSocketAddress;
 import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -41,7 +42,7 @@ final class RingLinks implements Links {
     private final SessionDirectory directory;
     private final RingCounters counters;
     private final ScheduledExecutorService scheduler;
-    private final LongSupplier nanoClock;
+    private final Time time;
     private final RingLoop loop;
     private final RelayPath relay;
     private final Transport transport;
@@ -69,7 +70,6 @@ final class RingLinks implements Links {
     }
 
     /**
-     * @param nanoClock as {@link System#nanoTime}
      * @param relay the way to workers that can't be dialled
      * @param transport whether links are encrypted
      */
@@ -78,7 +78,7 @@ final class RingLinks implements Links {
             SessionDirectory directory,
             RingCounters counters,
             ScheduledExecutorService scheduler,
-            LongSupplier nanoClock,
+            Time time,
             RingLoop loop,
             LentLinks lent,
             RelayPath relay,
@@ -87,7 +87,7 @@ final class RingLinks implements Links {
         this.directory = directory;
         this.counters = counters;
         this.scheduler = scheduler;
-        this.nanoClock = nanoClock;
+        this.time = time;
         this.loop = loop;
         this.relay = relay;
         this.transport = transport;
@@ -95,7 +95,7 @@ final class RingLinks implements Links {
                 .tls()
                 .ifPresent(tls -> tls.revocations().onChange(() -> endRevoked(tls.revocations())));
         this.lent = lent;
-        this.warmPath = new WarmPath(scheduler, nanoClock);
+        this.warmPath = new WarmPath(scheduler, time::nanoTime);
     }
 
     /** Where this worker reaches itself, if it is several stages of a route. */
@@ -125,14 +125,14 @@ final class RingLinks implements Links {
                 reason = "this worker has as many links as it may";
             } else if (peer.link != null) {
                 link = peer.link;
-            } else if (nanoClock.getAsLong() - peer.notBeforeNanos < 0) {
+            } else if (time.nanoTime() - peer.notBeforeNanos < 0) {
                 reason = "it was lost a moment ago (" + peer.lastReason + ")";
             } else {
                 link = begin(address, peer);
                 dial = true;
             }
             if (peer != null && message instanceof StageMessage.Close) {
-                peer.closes.said(letter, nanoClock.getAsLong());
+                peer.closes.said(letter, time.nanoTime());
                 if (link == null) {
                     sayAgain(address, peer);
                 }
@@ -176,9 +176,7 @@ final class RingLinks implements Links {
         synchronized (peers) {
             long ahead = peers.values().stream().filter(Peer::waits).count();
             Peer peer = closed || ahead >= RingOptions.MAX_LINKS_AHEAD ? null : peer(address);
-            if (peer == null
-                    || peer.link != null
-                    || nanoClock.getAsLong() - peer.notBeforeNanos < 0) {
+            if (peer == null || peer.link != null || time.nanoTime() - peer.notBeforeNanos < 0) {
                 return;
             }
             link = begin(address, peer);
@@ -196,7 +194,7 @@ final class RingLinks implements Links {
                 return;
             }
             peer.sayingAgain = false;
-            if (peer.link != null || peer.closes.due(nanoClock.getAsLong()).isEmpty()) {
+            if (peer.link != null || peer.closes.due(time.nanoTime()).isEmpty()) {
                 return;
             }
             link = begin(address, peer);
@@ -207,9 +205,9 @@ final class RingLinks implements Links {
 
     /** A new link, on which the peer is first told what it may not have heard. */
     private OutboundLink begin(PeerAddress address, Peer peer) {
-        OutboundLink link = new OutboundLink(address, options, counters, this::broken);
+        OutboundLink link = new OutboundLink(address, options, counters, this::broken, time);
         peer.link = link;
-        peer.closes.due(nanoClock.getAsLong()).forEach(link::send);
+        peer.closes.due(time.nanoTime()).forEach(link::send);
         return link;
     }
 
@@ -225,7 +223,7 @@ final class RingLinks implements Links {
             return null;
         }
         Peer fresh = new Peer();
-        fresh.notBeforeNanos = nanoClock.getAsLong();
+        fresh.notBeforeNanos = time.nanoTime();
         peers.put(address, fresh);
         return fresh;
     }
@@ -236,7 +234,7 @@ final class RingLinks implements Links {
             scheduler.execute(() -> dial(link));
             var _ =
                     scheduler.schedule(
-                            link::dialTimedOut, options.dialTimeoutMillis(), TimeUnit.MILLISECONDS);
+                            link::dialTimedOut, link.dialTimeoutMillis(), TimeUnit.MILLISECONDS);
         } catch (RejectedExecutionException e) {
             link.fail("this worker is closing");
         }
@@ -333,7 +331,7 @@ final class RingLinks implements Links {
                 unused = peer.ahead && !link.wasOpen();
                 peer.link = null;
                 peer.failures = link.wasOpen() ? 1 : peer.failures + 1;
-                peer.notBeforeNanos = nanoClock.getAsLong() + backoffNanos(peer.failures);
+                peer.notBeforeNanos = time.nanoTime() + backoffNanos(peer.failures);
                 peer.lastReason = reason;
                 sayAgain(link.peer(), peer);
             }
@@ -345,7 +343,7 @@ final class RingLinks implements Links {
 
     /** Has a lost peer dialled again if it may not have heard which sessions are over. */
     private void sayAgain(PeerAddress address, Peer peer) {
-        long now = nanoClock.getAsLong();
+        long now = time.nanoTime();
         boolean relayed = RelayEndpoint.relayed(address.endpoint());
         if (closed || relayed || peer.sayingAgain || peer.closes.due(now).isEmpty()) {
             return;
@@ -372,14 +370,15 @@ final class RingLinks implements Links {
             peers.values().stream().map(peer -> peer.link).forEach(link -> addIfAny(open, link));
             peers.clear();
         }
-        List<ChannelFuture> channels = new ArrayList<>();
+        open.forEach(OutboundLink::flushKv);
+        Map<ChannelFuture, Long> closing = new LinkedHashMap<>();
         for (OutboundLink link : open) {
             ChannelFuture channel = link.close();
             if (channel != null) {
-                channels.add(channel);
+                closing.put(channel, link.closeMillis());
             }
         }
-        channels.forEach(RingLinks::await);
+        closing.forEach(RingLinks::await);
     }
 
     private static void addIfAny(List<OutboundLink> links, @Nullable OutboundLink link) {
@@ -388,9 +387,9 @@ final class RingLinks implements Links {
         }
     }
 
-    private static void await(ChannelFuture closed) {
+    private static void await(ChannelFuture closed, long millis) {
         try {
-            if (!closed.await(RingOptions.CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {
+            if (!closed.await(millis, TimeUnit.MILLISECONDS)) {
                 var _ = closed.channel().close();
             }
         } catch (InterruptedException e) {

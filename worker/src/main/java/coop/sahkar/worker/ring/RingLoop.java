@@ -1,6 +1,5 @@
 package coop.sahkar.worker.ring;
 
-import coop.sahkar.proto.tls.NodeTls;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.bootstrap.Bootstrap;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
@@ -34,7 +33,8 @@ final class RingLoop implements AutoCloseable {
      */
     void dial(
             InetSocketAddress address,
-            int timeoutMillis,
+            long timeoutMillis,
+            long handshakeMillis,
             @Nullable SslContext tls,
             SocketLink link,
             Dialled dialled) {
@@ -42,9 +42,11 @@ final class RingLoop implements AutoCloseable {
                 new Bootstrap()
                         .group(group)
                         .channelFactory(RingSocket::new)
-                        .option(ChannelOption.CONNECT_TIMEOUT_MILLIS, timeoutMillis)
+                        .option(
+                                ChannelOption.CONNECT_TIMEOUT_MILLIS,
+                                Math.clamp(timeoutMillis, 1, Integer.MAX_VALUE))
                         .option(ChannelOption.AUTO_READ, false)
-                        .handler(tls == null ? link : new Encrypted(tls, link))
+                        .handler(tls == null ? link : new Encrypted(tls, handshakeMillis, link))
                         .connect(address)
                         .addListener(done -> dialled.done(done.cause()));
     }
@@ -52,17 +54,19 @@ final class RingLoop implements AutoCloseable {
     /** Puts encryption before a link; what is sent meanwhile waits for the handshake. */
     private static final class Encrypted extends ChannelInitializer<Channel> {
         private final SslContext tls;
+        private final long handshakeMillis;
         private final SocketLink link;
 
-        Encrypted(SslContext tls, SocketLink link) {
+        Encrypted(SslContext tls, long handshakeMillis, SocketLink link) {
             this.tls = tls;
+            this.handshakeMillis = handshakeMillis;
             this.link = link;
         }
 
         @Override
         protected void initChannel(Channel channel) {
             SslHandler handler = tls.newHandler(channel.alloc(), Handshakes.THREADS);
-            handler.setHandshakeTimeoutMillis(NodeTls.HANDSHAKE_MILLIS);
+            handler.setHandshakeTimeoutMillis(handshakeMillis);
             channel.pipeline().addLast(handler, link);
         }
     }

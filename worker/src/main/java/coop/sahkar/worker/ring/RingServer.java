@@ -1,6 +1,7 @@
 package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.PeerRule;
@@ -55,7 +56,8 @@ public final class RingServer implements AutoCloseable {
             InetSocketAddress bind,
             List<BindableService> services,
             Transport transport,
-            RingCounters counters)
+            RingCounters counters,
+            Time time)
             throws IOException {
         ExecutorService pool =
                 Executors.newCachedThreadPool(
@@ -64,14 +66,17 @@ public final class RingServer implements AutoCloseable {
                 loop.serving(NettyServerBuilder.forAddress(bind))
                         .executor(pool)
                         .callExecutor(new PingsDirect())
-                        .protocolNegotiator(new FirstBytes(links, transport, counters))
-                        .handshakeTimeout(options.dialTimeoutMillis(), TimeUnit.MILLISECONDS)
+                        .protocolNegotiator(new FirstBytes(links, transport, counters, time))
+                        .handshakeTimeout(
+                                time.stretch(options.dialTimeoutMillis()), TimeUnit.MILLISECONDS)
                         .maxInboundMessageSize(Limits.MAX_MESSAGE_BYTES)
                         .maxInboundMetadataSize(RingOptions.MAX_METADATA_BYTES)
                         .maxConcurrentCallsPerConnection(RingOptions.MAX_CALLS_PER_CONNECTION)
                         .flowControlWindow(RingOptions.FLOW_CONTROL_WINDOW_BYTES)
                         .keepAliveTime(options.keepAliveMillis(), TimeUnit.MILLISECONDS)
-                        .keepAliveTimeout(options.keepAliveTimeoutMillis(), TimeUnit.MILLISECONDS)
+                        .keepAliveTimeout(
+                                time.stretch(options.keepAliveTimeoutMillis()),
+                                TimeUnit.MILLISECONDS)
                         .permitKeepAliveTime(1, TimeUnit.SECONDS)
                         .permitKeepAliveWithoutCalls(true);
         transport.tls().ifPresent(tls -> builder.intercept(gate(tls, counters)));

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Revocations;
 import java.util.HashMap;
 import java.util.List;
@@ -9,6 +10,7 @@ import org.jspecify.annotations.Nullable;
 
 /** The links that other workers have dialled. */
 final class RingService {
+    private final Time time;
     private final RingOptions options;
     private final SessionDirectory directory;
     private final MessageAdapter adapter;
@@ -23,7 +25,9 @@ final class RingService {
             MessageAdapter adapter,
             RingCounters counters,
             ScheduledExecutorService scheduler,
-            LentLinks lent) {
+            LentLinks lent,
+            Time time) {
+        this.time = time;
         this.options = options;
         this.directory = directory;
         this.adapter = adapter;
@@ -34,13 +38,13 @@ final class RingService {
 
     /** The end of a link for a worker that has dialled. */
     SocketLink link() {
-        SocketLink socket = new SocketLink(options, lent);
+        SocketLink socket = new SocketLink(options, lent, time);
         new InboundLink(this, socket).begin();
         return socket;
     }
 
-    int helloMillis() {
-        return options.dialTimeoutMillis();
+    long helloMillis() {
+        return time.stretch(options.dialTimeoutMillis());
     }
 
     String workerId() {

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.ring;
 
 import com.google.protobuf.MessageLite;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.worker.engine.StageInbox;
@@ -18,7 +19,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.SocketChannel;
 import java.util.Optional;
-import java.util.concurrent.ScheduledFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
@@ -69,13 +70,14 @@ final class SocketLink extends ChannelDuplexHandler {
         LENT
     }
 
+    private final Time time;
     private final RingOptions options;
     private final LentLinks lent;
     private final Object out = new Object();
     private @Nullable ByteBuffer scratch; // guarded by out
     private long waitingBytes; // guarded by out
     private boolean finishing; // guarded by out
-    private volatile long saidNanos = System.nanoTime();
+    private volatile long saidNanos;
 
     private final FrameBytes in = new FrameBytes(); // guarded by this, like all below
     private Reading reading = Reading.NOBODY;
@@ -83,18 +85,20 @@ final class SocketLink extends ChannelDuplexHandler {
     private boolean pumping;
     private boolean ended;
     private boolean asked;
-    private long heardNanos = System.nanoTime();
+    private long heardNanos;
     private @Nullable StageInbox borrower;
 
     private volatile @Nullable Owner owner;
     private volatile @Nullable ChannelHandlerContext context;
     private volatile @Nullable SocketChannel direct;
     private volatile String endReason = "it closed the link";
-    private @Nullable ScheduledFuture<?> beats;
 
-    SocketLink(RingOptions options, LentLinks lent) {
+    SocketLink(RingOptions options, LentLinks lent, Time time) {
+        this.time = time;
         this.options = options;
         this.lent = lent;
+        this.saidNanos = time.nanoTime();
+        this.heardNanos = saidNanos;
     }
 
     /** Says whom messages go to; before anything is sent or asked for. */
@@ -112,7 +116,15 @@ final class SocketLink extends ChannelDuplexHandler {
             direct = socket.socket();
         }
         long every = Math.max(1, options.keepAliveMillis() / 2);
-        beats = ctx.executor().scheduleAtFixedRate(this::beat, every, every, TimeUnit.MILLISECONDS);
+        Runnable beat = () -> ctx.executor().execute(this::beat);
+        cancelOnClose(
+                ctx,
+                time.timer().scheduleWithFixedDelay(beat, every, every, TimeUnit.MILLISECONDS));
+    }
+
+    /** A channel whose dial fails is closed without ever becoming active or inactive. */
+    private static void cancelOnClose(ChannelHandlerContext ctx, Future<?> task) {
+        var _ = ctx.channel().closeFuture().addListener(_ -> task.cancel(false));
     }
 
     /** Whose certificate the other end has shown; empty on a link in the open. */
@@ -198,7 +210,7 @@ final class SocketLink extends ChannelDuplexHandler {
             lent.remove(this);
         }
         reading = Reading.NETWORK;
-        heardNanos = System.nanoTime(); // before, nobody listened
+        heardNanos = time.nanoTime(); // before, nobody listened
         askNetwork();
     }
 
@@ -235,7 +247,7 @@ final class SocketLink extends ChannelDuplexHandler {
                 return false;
             }
             in.came(count);
-            heardNanos = System.nanoTime();
+            heardNanos = time.nanoTime();
         }
         pump();
         return true;
@@ -256,7 +268,7 @@ final class SocketLink extends ChannelDuplexHandler {
                 int count = bytes.readableBytes();
                 bytes.readBytes(in.room(count));
                 in.came(count);
-                heardNanos = System.nanoTime();
+                heardNanos = time.nanoTime();
                 if (ended) {
                     in.drop();
                 }
@@ -316,7 +328,7 @@ final class SocketLink extends ChannelDuplexHandler {
         if (ctx == null || finishing) {
             return;
         }
-        saidNanos = System.nanoTime();
+        saidNanos = time.nanoTime();
         SocketChannel socket = direct;
         if (socket != null && waitingBytes == 0) {
             try {
@@ -376,9 +388,8 @@ final class SocketLink extends ChannelDuplexHandler {
                                             }
                                         });
         ctx.channel().config().setAutoRead(true);
-        var _ =
-                ctx.executor()
-                        .schedule(this::abort, RingOptions.CLOSE_MILLIS, TimeUnit.MILLISECONDS);
+        long closeMillis = time.stretch(RingOptions.CLOSE_MILLIS);
+        cancelOnClose(ctx, time.timer().schedule(this::abort, closeMillis, TimeUnit.MILLISECONDS));
     }
 
     /** Ends the link at once. */
@@ -391,13 +402,14 @@ final class SocketLink extends ChannelDuplexHandler {
 
     /** Says that we live, and looks whether the peer does. */
     private void beat() {
-        long now = System.nanoTime();
+        long now = time.nanoTime();
         if (now - saidNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis() / 2)) {
             synchronized (out) {
                 write(ByteBuffer.allocate(FrameBytes.HEADER_BYTES));
             }
         }
-        long most = (long) options.keepAliveMillis() + options.keepAliveTimeoutMillis();
+        long most =
+                time.stretch((long) options.keepAliveMillis() + options.keepAliveTimeoutMillis());
         boolean silent;
         synchronized (this) {
             silent =
@@ -437,9 +449,7 @@ final class SocketLink extends ChannelDuplexHandler {
                 lent.remove(this);
             }
         }
-        if (beats != null) {
-            beats.cancel(false);
-        }
+
         Owner to = owner;
         if (to != null) {
             to.onEnd(endReason);

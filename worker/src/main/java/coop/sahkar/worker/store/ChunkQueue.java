@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.proto.time.Time;
 import java.nio.ByteBuffer;
 import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.BlockingQueue;
@@ -56,10 +57,10 @@ final class ChunkQueue {
      *
      * @throws SourceException if the transport broke, or was silent for {@code stallMillis}
      */
-    @Nullable ByteBuffer next(int stallMillis, Cancellation cancellation)
+    @Nullable ByteBuffer next(long stallMillis, Time time, Cancellation cancellation)
             throws SourceException, InterruptedException {
-        long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(stallMillis);
-        while (System.nanoTime() - deadline < 0) {
+        long deadline = time.nanoTime() + TimeUnit.MILLISECONDS.toNanos(stallMillis);
+        while (time.nanoTime() - deadline < 0) {
             cancellation.check();
             Item item = items.poll(LOOK_UP_MILLIS, TimeUnit.MILLISECONDS);
             switch (item) {

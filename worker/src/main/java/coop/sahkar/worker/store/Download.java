@@ -1,23 +1,26 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 
 /** Pumps one download from a transport's queue into a sink, and counts. */
 final class Download {
+    private final Time time;
     private final ChunkQueue queue;
     private final Runnable askForMore;
-    private final int stallMillis;
+    private final long stallMillis;
 
     /**
      * Joins a transport's two ends.
      *
      * @param askForMore lets the transport send one more message
      */
-    Download(ChunkQueue queue, Runnable askForMore, int stallMillis) {
+    Download(ChunkQueue queue, Runnable askForMore, int stallMillis, Time time) {
+        this.time = time;
         this.queue = queue;
         this.askForMore = askForMore;
-        this.stallMillis = stallMillis;
+        this.stallMillis = time.stretch(stallMillis);
     }
 
     /**
@@ -29,9 +32,9 @@ final class Download {
     boolean pump(long expected, Source.Sink sink, Cancellation cancellation)
             throws SourceException, IOException, InterruptedException {
         long received = 0;
-        for (ByteBuffer bytes = queue.next(stallMillis, cancellation);
+        for (ByteBuffer bytes = queue.next(stallMillis, time, cancellation);
                 bytes != null;
-                bytes = queue.next(stallMillis, cancellation)) {
+                bytes = queue.next(stallMillis, time, cancellation)) {
             received += bytes.remaining();
             if (received > expected) {
                 throw new SourceException(

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.gguf.PartName;
 import coop.sahkar.worker.web.Patience;
 import coop.sahkar.worker.web.Web;
@@ -8,7 +9,6 @@ import java.net.URI;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.ByteBuffer;
-import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -30,6 +30,7 @@ final class HttpSource implements Source {
     private static final int SERVER_ERRORS = 500;
     private static final int REQUEST_TIMEOUT = 408;
 
+    private final Time time;
     private final String address;
     private final List<Long> partBytes;
     private final Web web;
@@ -45,7 +46,8 @@ final class HttpSource implements Source {
      * @param partBytes how long each file is
      * @param web is closed with this
      */
-    HttpSource(String address, List<Long> partBytes, Web web, int stallMillis) {
+    HttpSource(String address, List<Long> partBytes, Web web, int stallMillis, Time time) {
+        this.time = time;
         this.address = address;
         this.partBytes = List.copyOf(partBytes);
         this.web = web;
@@ -185,7 +187,7 @@ final class HttpSource implements Source {
                                     });
             var _ = answer.whenComplete((_, failure) -> body.ended(failure));
             try {
-                new Download(body.queue, body::askForMore, stallMillis)
+                new Download(body.queue, body::askForMore, stallMillis, time)
                         .pump(range.bytes(), sink, cancellation);
             } catch (SourceException e) {
                 if (!answered.refused()) {
@@ -198,7 +200,7 @@ final class HttpSource implements Source {
         }
     }
 
-    private static Answered answered(URI asked, Range range, HttpResponse.ResponseInfo info) {
+    private Answered answered(URI asked, Range range, HttpResponse.ResponseInfo info) {
         Optional<URI> next = Web.redirect(asked, info.statusCode(), info.headers());
         return next.isPresent()
                 ? new Answered(next.get(), null)
@@ -210,7 +212,7 @@ final class HttpSource implements Source {
      *
      * @param expires whether another link may be better
      */
-    private static @Nullable SourceException refusal(
+    private @Nullable SourceException refusal(
             HttpResponse.ResponseInfo info, long first, boolean expires) {
         int status = info.statusCode();
         if (status == PARTIAL_CONTENT) {
@@ -235,7 +237,7 @@ final class HttpSource implements Source {
         return new SourceException(
                 passing ? SourceException.Kind.UNAVAILABLE : SourceException.Kind.UNUSABLE,
                 "it answered with HTTP status " + status,
-                Patience.asked(info.headers(), Instant.now()));
+                Patience.asked(info.headers(), time.now()));
     }
 
     /** The body of one answer, message by message. */

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -15,16 +16,18 @@ final class PieceFetcher implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PieceFetcher.class);
     private static final long NAP_MILLIS = 50;
 
+    private final Time time;
     private final String modelId;
     private final List<Source> sources;
     private final FetchPolicy policy;
     private final SourceBoard board;
 
-    PieceFetcher(String modelId, List<Source> sources, FetchPolicy policy) {
+    PieceFetcher(String modelId, List<Source> sources, FetchPolicy policy, Time time) {
+        this.time = time;
         this.modelId = modelId;
         this.sources = List.copyOf(sources);
         this.policy = policy;
-        this.board = new SourceBoard(this.sources, policy);
+        this.board = new SourceBoard(this.sources, policy, time.timeoutFactor());
     }
 
     /** How many pieces to fetch at once. */
@@ -43,7 +46,7 @@ final class PieceFetcher implements AutoCloseable {
         Piece piece = target.piece();
         while (true) {
             cancellation.check();
-            switch (board.choose(piece, System.nanoTime())) {
+            switch (board.choose(piece, time.nanoTime())) {
                 case SourceBoard.Choice.Nobody(String why) ->
                         throw new StoreException(
                                 "%s of %s cannot be fetched: %s"
@@ -58,11 +61,14 @@ final class PieceFetcher implements AutoCloseable {
         }
     }
 
-    private static void rest(long untilNanos, Cancellation cancellation)
-            throws InterruptedException {
-        while (System.nanoTime() - untilNanos < 0) {
+    private void rest(long untilNanos, Cancellation cancellation) throws InterruptedException {
+        for (long left = untilNanos - time.nanoTime();
+                left > 0;
+                left = untilNanos - time.nanoTime()) {
             cancellation.check();
-            TimeUnit.MILLISECONDS.sleep(NAP_MILLIS);
+            time.sleep(
+                    Math.min(left, TimeUnit.MILLISECONDS.toNanos(NAP_MILLIS)),
+                    TimeUnit.NANOSECONDS);
         }
     }
 
@@ -70,14 +76,14 @@ final class PieceFetcher implements AutoCloseable {
     private boolean ask(Source source, PieceTarget target, Cancellation cancellation)
             throws IOException, InterruptedException {
         long from = target.have();
-        long began = System.nanoTime();
+        long began = time.nanoTime();
         SourceException failure = null;
         try {
             source.read(modelId, target.piece(), from, sink(source, target), cancellation);
         } catch (SourceException e) {
             failure = e;
         } finally {
-            board.ended(source, target.have() - from, System.nanoTime() - began);
+            board.ended(source, target.have() - from, time.nanoTime() - began);
         }
         if (failure != null) {
             note(source, target.piece(), failure);
@@ -87,10 +93,10 @@ final class PieceFetcher implements AutoCloseable {
 
     private Source.Sink sink(Source source, PieceTarget target) {
         long from = target.have();
-        long began = System.nanoTime();
+        long began = time.nanoTime();
         return bytes -> {
             target.append(bytes);
-            long now = System.nanoTime();
+            long now = time.nanoTime();
             boolean leave =
                     target.have() < target.piece().bytes()
                             && board.tooSlow(
@@ -103,7 +109,7 @@ final class PieceFetcher implements AutoCloseable {
         String why = String.valueOf(failure.getMessage());
         LOG.debug("{} from {}: {}", piece.described(), source.address(), why);
         switch (failure.kind()) {
-            case UNAVAILABLE -> board.failed(source, why, failure.rest(), System.nanoTime());
+            case UNAVAILABLE -> board.failed(source, why, failure.rest(), time.nanoTime());
             case LACKS_PIECE -> board.lacks(source, piece);
             case UNUSABLE -> board.giveUp(source, why);
         }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.store;
 
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GetManifestRequest;
@@ -32,6 +33,7 @@ public final class PoolModels {
     /** An uplink slower than this cannot publish. */
     private static final long SLOWEST_BYTES_PER_MILLI = 100;
 
+    private final Time time;
     private final List<String> coordinators;
     private final Transport transport;
 
@@ -41,7 +43,8 @@ public final class PoolModels {
      * @param coordinators host:port each
      * @param transport how they are dialled
      */
-    public PoolModels(List<String> coordinators, Transport transport) {
+    public PoolModels(List<String> coordinators, Transport transport, Time time) {
+        this.time = time;
         this.transport = transport;
         this.coordinators = List.copyOf(coordinators);
     }
@@ -101,7 +104,7 @@ public final class PoolModels {
     private <T> T ask(
             String failure, long callMillis, Function<ModelsGrpc.ModelsBlockingStub, T> question)
             throws StoreException, InterruptedException {
-        long began = System.nanoTime();
+        long began = time.nanoTime();
         String last = "no coordinator is known";
         boolean said = false;
         long pause = FIRST_PAUSE_MILLIS;
@@ -120,11 +123,11 @@ public final class PoolModels {
                     }
                 }
             }
-            long gone = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - began);
+            long gone = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - began);
             if (gone + pause > PATIENCE_MILLIS) {
                 break;
             }
-            TimeUnit.MILLISECONDS.sleep(pause);
+            time.sleep(pause, TimeUnit.MILLISECONDS);
             pause *= 2;
         }
         throw new StoreException(failure + ": " + last);
@@ -142,7 +145,7 @@ public final class PoolModels {
         try {
             return question.apply(
                     ModelsGrpc.newBlockingStub(channel)
-                            .withDeadlineAfter(callMillis, TimeUnit.MILLISECONDS));
+                            .withDeadlineAfter(time.stretch(callMillis), TimeUnit.MILLISECONDS));
         } finally {
             channel.shutdownNow();
         }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -18,6 +19,7 @@ import java.util.List;
  * @param advertisedHost host that workers reach this process under
  * @param threads threads that digest the file
  * @param transport how coordinators are told, and workers served
+ * @param time the clock of retries, and the factor for the deadlines of calls
  */
 public record PublishOptions(
         String name,
@@ -29,7 +31,8 @@ public record PublishOptions(
         InetSocketAddress bind,
         String advertisedHost,
         int threads,
-        Transport transport) {
+        Transport transport,
+        Time time) {
     /** Cut as it was, if it is published already; else into as few spans as fit. */
     public static final int AS_BEFORE = -1;
 
@@ -50,7 +53,8 @@ public record PublishOptions(
                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0),
                 "127.0.0.1",
                 Math.max(1, Runtime.getRuntime().availableProcessors() / 2),
-                Transport.OPEN);
+                Transport.OPEN,
+                Time.system());
     }
 
     public PublishOptions withName(String newName) {
@@ -64,7 +68,8 @@ public record PublishOptions(
                 bind,
                 advertisedHost,
                 threads,
-                transport);
+                transport,
+                time);
     }
 
     /** With another chat template than the model's own. */
@@ -79,7 +84,8 @@ public record PublishOptions(
                 bind,
                 advertisedHost,
                 threads,
-                transport);
+                transport,
+                time);
     }
 
     public PublishOptions withMinStages(int newMinStages) {
@@ -93,7 +99,8 @@ public record PublishOptions(
                 bind,
                 advertisedHost,
                 threads,
-                transport);
+                transport,
+                time);
     }
 
     /** With other places to fetch from; {@code alsoServe} says whether this process is one too. */
@@ -108,7 +115,8 @@ public record PublishOptions(
                 bind,
                 advertisedHost,
                 threads,
-                transport);
+                transport,
+                time);
     }
 
     /** Listening elsewhere than on loopback. */
@@ -123,7 +131,8 @@ public record PublishOptions(
                 newBind,
                 newAdvertisedHost,
                 threads,
-                transport);
+                transport,
+                time);
     }
 
     /** Telling coordinators and serving workers otherwise. */
@@ -138,6 +147,22 @@ public record PublishOptions(
                 bind,
                 advertisedHost,
                 threads,
-                other);
+                other,
+                time);
+    }
+
+    public PublishOptions withTime(Time newTime) {
+        return new PublishOptions(
+                name,
+                chatTemplate,
+                coordinators,
+                minStages,
+                sources,
+                serve,
+                bind,
+                advertisedHost,
+                threads,
+                transport,
+                newTime);
     }
 }

@@ -91,7 +91,8 @@ public final class Publisher {
      */
     private static String templateBefore(ModelManifest manifest, PublishOptions options)
             throws StoreException, InterruptedException {
-        PoolModels pool = new PoolModels(options.coordinators(), options.transport());
+        PoolModels pool =
+                new PoolModels(options.coordinators(), options.transport(), options.time());
         List<String> known = pool.named(manifest.name());
         if (known.contains(manifest.id())) {
             return "";
@@ -186,6 +187,7 @@ public final class Publisher {
         if (options.minStages() != PublishOptions.AS_BEFORE) {
             request.setMinStages(options.minStages());
         }
-        return new PoolModels(options.coordinators(), options.transport()).publish(request.build());
+        return new PoolModels(options.coordinators(), options.transport(), options.time())
+                .publish(request.build());
     }
 }

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.gguf.Progress;
@@ -33,13 +34,19 @@ public final class RemoteModel implements ModelOrigin {
         this.model = model;
     }
 
+    /** Like {@link #open(HubModel, Web, Time)}, on the system clock. */
+    public static RemoteModel open(HubModel found, Web web)
+            throws IOException, StoreException, InterruptedException {
+        return open(found, web, Time.system());
+    }
+
     /**
      * Reads the model's header.
      *
      * @param web is closed with this
      * @throws StoreException if the hub does not give it
      */
-    public static RemoteModel open(HubModel found, Web web)
+    public static RemoteModel open(HubModel found, Web web, Time time)
             throws IOException, StoreException, InterruptedException {
         List<Long> partBytes = found.files().stream().map(HubFile::bytes).toList();
         String name = "hf.co/" + found.repository();
@@ -48,8 +55,9 @@ public final class RemoteModel implements ModelOrigin {
                         found.addresses().getFirst().toString(),
                         partBytes,
                         web,
-                        PATIENT.stallMillis());
-        PieceFetcher fetcher = new PieceFetcher(name, List.of(source), PATIENT);
+                        PATIENT.stallMillis(),
+                        time);
+        PieceFetcher fetcher = new PieceFetcher(name, List.of(source), PATIENT, time);
         try {
             GgufModel model =
                     GgufModel.read(name, partBytes, new Beginnings(found.files(), fetcher));

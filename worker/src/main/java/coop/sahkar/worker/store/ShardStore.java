@@ -1,6 +1,7 @@
 package coop.sahkar.worker.store;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.worker.gguf.GgufException;
 import coop.sahkar.worker.gguf.GgufTensor;
@@ -17,11 +18,13 @@ import java.util.List;
 
 /** Gets shards of published models onto this machine's disk. Safe for use by many threads. */
 public final class ShardStore {
+    private final Time time;
     private final TensorStore files;
     private final FetchPolicy policy;
     private final Transport transport;
 
-    public ShardStore(TensorStore files, FetchPolicy policy, Transport transport) {
+    public ShardStore(TensorStore files, FetchPolicy policy, Transport transport, Time time) {
+        this.time = time;
         this.files = files;
         this.policy = policy;
         this.transport = transport;
@@ -44,8 +47,8 @@ public final class ShardStore {
             throws StoreException, InterruptedException {
         List<Source> all = new ArrayList<>();
         all.add(new LocalSource(files));
-        all.addAll(Sources.open(sources, manifest.partBytes(), policy, transport));
-        try (PieceFetcher fetcher = new PieceFetcher(manifest.id(), all, policy)) {
+        all.addAll(Sources.open(sources, manifest.partBytes(), policy, transport, time));
+        try (PieceFetcher fetcher = new PieceFetcher(manifest.id(), all, policy, time)) {
             ShardPlan plan =
                     manifest.needsTokenizer(span)
                             ? withTokenizer(manifest, span, fetcher, cancellation)

@@ -23,6 +23,7 @@ final class SourceBoard {
 
     private static final double UNTRIED = Double.MAX_VALUE / 2;
 
+    private final int timeoutFactor;
     private final List<Row> rows = new ArrayList<>();
     private final FetchPolicy policy;
 
@@ -68,7 +69,8 @@ final class SourceBoard {
         }
     }
 
-    SourceBoard(List<? extends Source> sources, FetchPolicy policy) {
+    SourceBoard(List<? extends Source> sources, FetchPolicy policy, int timeoutFactor) {
+        this.timeoutFactor = timeoutFactor;
         sources.forEach(source -> rows.add(new Row(source)));
         this.policy = policy;
     }
@@ -160,7 +162,7 @@ final class SourceBoard {
      */
     synchronized boolean tooSlow(
             Source source, Piece piece, long bytes, long nanos, long nowNanos) {
-        if (nanos < TimeUnit.MILLISECONDS.toNanos(policy.judgeAfterMillis())) {
+        if (nanos < timeoutFactor * TimeUnit.MILLISECONDS.toNanos(policy.judgeAfterMillis())) {
             return false;
         }
         double rate = bytes / (nanos / (double) TimeUnit.SECONDS.toNanos(1));

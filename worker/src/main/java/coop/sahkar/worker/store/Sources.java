@@ -1,6 +1,7 @@
 package coop.sahkar.worker.store;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.worker.web.Web;
 import java.net.URI;
@@ -58,26 +59,31 @@ public final class Sources {
      * @param partBytes how long each of the published files is
      */
     static List<Source> open(
-            List<String> addresses, List<Long> partBytes, FetchPolicy policy, Transport transport) {
+            List<String> addresses,
+            List<Long> partBytes,
+            FetchPolicy policy,
+            Transport transport,
+            Time time) {
         List<Source> opened = new ArrayList<>();
         for (String address : addresses.stream().distinct().limit(MAX_SOURCES).toList()) {
             Optional<String> problem = problem(address);
             if (problem.isPresent()) {
                 LOG.warn("{}; it is left out", problem.get());
             } else if (address.startsWith(WorkerSource.SCHEME)) {
-                opened.add(new WorkerSource(address, policy.stallMillis(), transport));
+                opened.add(new WorkerSource(address, policy.stallMillis(), transport, time));
             } else {
-                openWeb(address, partBytes, policy).ifPresent(opened::add);
+                openWeb(address, partBytes, policy, time).ifPresent(opened::add);
             }
         }
         return opened;
     }
 
     private static Optional<Source> openWeb(
-            String address, List<Long> partBytes, FetchPolicy policy) {
+            String address, List<Long> partBytes, FetchPolicy policy, Time time) {
         try {
-            Web web = Web.of(System.getenv(), Duration.ofMillis(policy.stallMillis()));
-            return Optional.of(new HttpSource(address, partBytes, web, policy.stallMillis()));
+            Web web =
+                    Web.of(System.getenv(), Duration.ofMillis(time.stretch(policy.stallMillis())));
+            return Optional.of(new HttpSource(address, partBytes, web, policy.stallMillis(), time));
         } catch (IllegalArgumentException e) {
             LOG.warn("{} is left out: {}", address, e.getMessage());
             return Optional.empty();

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.store;
 
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.charset.CharacterCodingException;
@@ -7,7 +8,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileTime;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
@@ -33,12 +33,14 @@ public final class TensorStore implements TensorCatalog {
     /** Binary digits behind the first that are told of the room on a disk. */
     private static final int ROOM_DIGITS = 4;
 
+    private final Time time;
     private final Path directory;
     private final FileOpener opener;
     private final Shelf shelf;
     private final ConcurrentMap<StoredKey, ReentrantLock> locks = new ConcurrentHashMap<>();
 
-    private TensorStore(Path directory, long maxBytes, FileOpener opener) {
+    private TensorStore(Path directory, long maxBytes, FileOpener opener, Time time) {
+        this.time = time;
         this.directory = directory;
         this.opener = opener;
         this.shelf = new Shelf(maxBytes);
@@ -49,12 +51,13 @@ public final class TensorStore implements TensorCatalog {
      *
      * @param maxBytes disk space it may take
      */
-    public static TensorStore open(Path directory, long maxBytes) throws IOException {
-        return open(directory, maxBytes, FileOpener.DISK);
+    public static TensorStore open(Path directory, long maxBytes, Time time) throws IOException {
+        return open(directory, maxBytes, FileOpener.DISK, time);
     }
 
-    static TensorStore open(Path directory, long maxBytes, FileOpener opener) throws IOException {
-        TensorStore store = new TensorStore(directory, maxBytes, opener);
+    static TensorStore open(Path directory, long maxBytes, FileOpener opener, Time time)
+            throws IOException {
+        TensorStore store = new TensorStore(directory, maxBytes, opener, time);
         Files.createDirectories(directory);
         store.scan();
         return store;
@@ -233,7 +236,7 @@ public final class TensorStore implements TensorCatalog {
      *
      * @return whether the file is complete and right
      */
-    private static boolean prepare(
+    private boolean prepare(
             StoredPaths paths,
             ShardLayout layout,
             FetchProgress progress,
@@ -244,9 +247,10 @@ public final class TensorStore implements TensorCatalog {
         if (!Files.exists(paths.pieces()) || !Files.readString(paths.pieces()).equals(expected)) {
             paths.delete();
             Files.writeString(paths.pieces(), expected);
+            Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
             return false;
         }
-        Files.setLastModifiedTime(paths.pieces(), FileTime.from(Instant.now()));
+        Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
         return Files.exists(paths.whole())
                 && FileCheck.passes(paths, layout, progress, cancellation);
     }

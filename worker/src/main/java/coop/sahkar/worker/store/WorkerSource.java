@@ -3,6 +3,7 @@ package coop.sahkar.worker.store;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.FetchChunk;
@@ -22,11 +23,13 @@ final class WorkerSource implements Source {
 
     private static final int ENVELOPE_BYTES = 1024;
 
+    private final Time time;
     private final String address;
     private final ManagedChannel channel;
     private final int stallMillis;
 
-    WorkerSource(String address, int stallMillis, Transport transport) {
+    WorkerSource(String address, int stallMillis, Transport transport, Time time) {
+        this.time = time;
         this.address = address;
         this.stallMillis = stallMillis;
         this.channel =
@@ -61,7 +64,7 @@ final class WorkerSource implements Source {
                             .setLength(piece.bytes() - from)
                             .build());
             call.halfClose();
-            new Download(queue, () -> call.request(1), stallMillis)
+            new Download(queue, () -> call.request(1), stallMillis, time)
                     .pump(piece.bytes() - from, sink, cancellation);
         } finally {
             call.cancel("no more is wanted", null);

@@ -17,12 +17,16 @@ import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.ring.ReservedPort;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.StreamObserver;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -51,6 +55,9 @@ class ControlLinksTest {
 
     private final FakeCoordinator coordinator = new FakeCoordinator("c1");
     private final FakeCoordinator second = new FakeCoordinator("c2");
+    private final FakeCoordinator elsewhere = new FakeCoordinator("c1");
+    private final ManualTime time =
+            new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR).resume();
     private final Heard heard = new Heard();
     private final AtomicLong generation = new AtomicLong();
     private final ControlLinks links =
@@ -60,19 +67,24 @@ class ControlLinksTest {
                     heard,
                     QUICK,
                     new Random(1),
-                    Transport.OPEN);
+                    Transport.OPEN,
+                    time);
 
     @BeforeEach
     void start() throws IOException {
-        coordinator.start(0);
-        second.start(0);
+        coordinator.start();
+        second.start();
     }
 
     @AfterEach
     void stop() throws InterruptedException {
         links.close();
+        time.close();
         coordinator.stop();
         second.stop();
+        coordinator.reserved.close();
+        second.reserved.close();
+        elsewhere.reserved.close();
     }
 
     private static final class Heard implements ControlEvents {
@@ -128,24 +140,25 @@ class ControlLinksTest {
         volatile int reportMillis = 60_000;
         volatile int speaks = ProtocolVersions.ours().getSpeaks();
         volatile String refusal = "";
+        volatile boolean silent;
         volatile ProblemCode refusalCode = ProblemCode.PROBLEM_CODE_OVERLOADED;
         volatile List<String> names = List.of();
         private @Nullable Server server;
-        private int port;
+        final ReservedPort reserved = new ReservedPort();
+        private final int port = reserved.port();
 
         FakeCoordinator(String id) {
             this.id = id;
         }
 
-        void start(int wanted) throws IOException {
+        void start() throws IOException {
             Server started =
                     NettyServerBuilder.forAddress(
-                                    new InetSocketAddress(InetAddress.getLoopbackAddress(), wanted))
+                                    new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
                             .addService(this)
                             .build()
                             .start();
             server = started;
-            port = started.getPort();
         }
 
         void stop() throws InterruptedException {
@@ -170,7 +183,7 @@ class ControlLinksTest {
                 @Override
                 public void onNext(WorkerMessage message) {
                     received.add(message);
-                    if (message.hasHello()) {
+                    if (message.hasHello() && !silent) {
                         out.onNext(answer());
                         streams.add(out);
                         if (!refusal.isEmpty()) {
@@ -248,6 +261,8 @@ class ControlLinksTest {
 
     @Test
     void reportsAtOnceWhenSomethingChanges() {
+        time.pause(); // no periodic report
+
         links.start(List.of(coordinator.address()));
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.REPORT) == 1);
         generation.set(9);
@@ -262,7 +277,7 @@ class ControlLinksTest {
         await().until(() -> heard.welcomed.size() == 1);
         coordinator.stop();
         await().until(() -> heard.detached.size() >= 3);
-        coordinator.start(coordinator.port);
+        coordinator.start();
         await().until(() -> heard.welcomed.size() == 2);
         await().until(() -> coordinator.count(WorkerMessage.MessageCase.HELLO) == 2);
     }
@@ -278,6 +293,8 @@ class ControlLinksTest {
 
     @Test
     void keepsOneLinkToACoordinatorOfTwoNames() {
+        time.pause(); // no periodic report
+
         coordinator.names = List.of("localhost:" + coordinator.port);
         links.start(List.of(coordinator.address()));
         // The newer one: a coordinator that a worker attaches to anew hangs up on the older.
@@ -292,18 +309,16 @@ class ControlLinksTest {
 
     @Test
     void findsACoordinatorAgainThatWasElsewhereForAWhile() throws Exception {
-        FakeCoordinator elsewhere = new FakeCoordinator("c1");
-        elsewhere.start(0);
-        elsewhere.stop();
+
         links.start(List.of(coordinator.address(), elsewhere.address()));
         await().until(() -> heard.welcomed.size() == 1);
         for (int moves = 1; moves <= 2; moves++) {
             coordinator.stop();
-            elsewhere.start(elsewhere.port);
+            elsewhere.start();
             int there = 2 * moves;
             await().until(() -> heard.welcomed.size() == there);
             elsewhere.stop();
-            coordinator.start(coordinator.port);
+            coordinator.start();
             await().until(() -> heard.welcomed.size() == there + 1);
             assertThat(links.known()).contains(coordinator.address());
         }
@@ -338,7 +353,8 @@ class ControlLinksTest {
                         heard,
                         slow,
                         new Random(1),
-                        Transport.OPEN)) {
+                        Transport.OPEN,
+                        time)) {
             coordinator.refusalCode = ProblemCode.PROBLEM_CODE_NOT_LEADER;
             coordinator.refusal = "the worker cannot be registered now";
             patient.start(List.of(coordinator.address()));
@@ -373,5 +389,18 @@ class ControlLinksTest {
         links.start(List.of(coordinator.address()));
         await().until(() -> heard.detached.size() >= 2);
         assertThat(heard.detached.getFirst()).contains("not reached");
+    }
+
+    @Test
+    void givesUpOnACoordinatorThatSendsNoWelcome() {
+        coordinator.silent = true;
+        time.pause();
+        links.start(List.of(coordinator.address()));
+        time.awaitScheduled(1);
+
+        time.advance(Duration.ofMillis(time.stretch(10_000) - 1));
+        assertThat(heard.detached).isEmpty();
+        time.advance(Duration.ofMillis(1));
+        assertThat(heard.detached).containsExactly("it has not answered");
     }
 }

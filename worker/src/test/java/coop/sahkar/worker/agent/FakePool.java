@@ -8,6 +8,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.Assignment;
 import coop.sahkar.proto.v1.CoordinatorMessage;
@@ -25,6 +26,7 @@ import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerControlGrpc;
 import coop.sahkar.proto.v1.WorkerHello;
 import coop.sahkar.proto.v1.WorkerMessage;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Server;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
@@ -38,7 +40,6 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Random;
 import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 
@@ -54,6 +55,7 @@ final class FakePool implements AutoCloseable {
     private final Server server;
     private volatile @Nullable PublishRequest published;
     private long generation;
+    private long sessions;
 
     FakePool() throws Exception {
         keys = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
@@ -108,23 +110,24 @@ final class FakePool implements AutoCloseable {
     }
 
     /** A ticket for a route through these workers, whose spans follow each other. */
-    SignedTicket ticket(String modelId, int blockCount, List<String> workers, List<Span> spans) {
+    SignedTicket ticket(
+            String modelId, int blockCount, List<String> workers, List<Span> spans, Time time) {
         List<RouteStage> stages = new ArrayList<>();
         for (int i = 0; i < workers.size(); i++) {
             WorkerHello hello = Objects.requireNonNull(hellos.get(workers.get(i)));
             stages.add(new RouteStage(workers.get(i), hello.getEndpoint(), spans.get(i)));
         }
-        Random random = new Random();
+
         Ticket ticket =
                 new Ticket(
-                        new SessionId(random.nextLong(), random.nextLong()),
+                        new SessionId(1, ++sessions),
                         1,
                         modelId,
                         blockCount,
                         stages,
                         "",
                         256,
-                        System.currentTimeMillis() + 60_000,
+                        time.unixMillis() + TestDefaults.HANG.toMillis(),
                         generation);
         return Tickets.toWire(Tickets.seal(ticket, KEY_ID, keys.getPrivate()));
     }

@@ -7,6 +7,8 @@ import com.sun.net.httpserver.HttpServer;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.LogRoom;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
@@ -31,13 +33,15 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -45,34 +49,45 @@ import org.junit.jupiter.api.io.TempDir;
 class ShardHostTest {
     private static final int CELLS = 512;
 
+    private static HttpServer web;
+    private static ModelManifest manifest;
+
     @TempDir Path directory;
 
-    private final AtomicLong now = new AtomicLong(1_000_000);
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private final AtomicInteger changes = new AtomicInteger();
     private final HostedHeads heads = new HostedHeads();
     private final IdleLoader loader = new IdleLoader();
     private final SessionDirectory directoryOfSessions =
-            new SessionDirectory(RingOptions.defaults("w"), _ -> null, PoolClock.of(now::get));
+            new SessionDirectory(RingOptions.defaults("w"), _ -> null, PoolClock.from(time));
     private volatile boolean noManifest;
-    private HttpServer web;
-    private ModelManifest manifest;
+
     private ShardHost host;
 
-    @BeforeEach
-    void start() throws Exception {
-        Path path = directory.resolve("model.gguf");
+    @BeforeAll
+    static void serveModel(@TempDir Path shared) throws Exception {
+        Path path = shared.resolve("model.gguf");
         RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(path, Progress.NONE);
         try (GgufFile file = GgufFile.open(path)) {
             manifest = ManifestBuilder.build(file, "random", 2, Progress.NONE);
         }
         web = serve(Files.readAllBytes(path));
+    }
+
+    @AfterAll
+    static void stopServing() {
+        web.stop(0);
+    }
+
+    @BeforeEach
+    void start() throws IOException {
         host = host(1L << 30);
     }
 
     @AfterEach
     void stop() {
         host.close();
-        web.stop(0);
+        time.close();
     }
 
     private static HttpServer serve(byte[] file) throws IOException {
@@ -90,6 +105,8 @@ class ShardHostTest {
                     int to = Integer.parseInt(range[1]) + 1;
                     exchange.getResponseHeaders()
                             .set("Content-Range", "bytes %d-%d/*".formatted(from, to - 1));
+                    // On a reused connection, Nagle's algorithm delays each response by 40 ms.
+                    exchange.getResponseHeaders().set("Connection", "close");
                     try (exchange) {
                         exchange.sendResponseHeaders(206, to - from);
                         exchange.getResponseBody().write(file, from, to - from);
@@ -103,9 +120,10 @@ class ShardHostTest {
         HostOptions options = new HostOptions(lentBytes, 1, 4, 1000, new Backoff(1000, 1000));
         ShardStore store =
                 new ShardStore(
-                        TensorStore.open(directory.resolve("store"), 1L << 30),
+                        TensorStore.open(directory.resolve("store"), 1L << 30, time),
                         FetchPolicy.DEFAULT,
-                        Transport.OPEN);
+                        Transport.OPEN,
+                        time);
         ShardHost made =
                 new ShardHost(
                         options,
@@ -122,7 +140,7 @@ class ShardHostTest {
                                 this::manifest,
                                 store,
                                 sources -> new ReachedSources(sources, List.of())),
-                        now::get,
+                        time,
                         new Random(1));
         made.start();
         return made;
@@ -224,8 +242,10 @@ class ShardHostTest {
         awaitPhases(ShardPhase.FAILED);
         assertThat(host.shards().getFirst().failure()).isEqualTo("llama.cpp has a headache");
         loader.refusal = "";
+        time.advance(Duration.ofMillis(499)); // the backoff is 500 to 1000 ms
+        assertThat(host.shards().getFirst().phase()).isEqualTo(ShardPhase.FAILED);
         assertThat(loader.loaded).hasSize(1);
-        now.addAndGet(1001);
+        time.advance(Duration.ofMillis(501));
         awaitPhases(ShardPhase.SERVING);
         assertThat(host.shards().getFirst().failure()).isEmpty();
     }
@@ -237,7 +257,7 @@ class ShardHostTest {
         awaitPhases(ShardPhase.FAILED);
         assertThat(host.shards().getFirst().failure()).contains("nobody has the manifest");
         noManifest = false;
-        now.addAndGet(1001);
+        time.advance(Duration.ofSeconds(1));
         awaitPhases(ShardPhase.SERVING);
     }
 
@@ -311,7 +331,9 @@ class ShardHostTest {
                 assertThat(host.shards().getFirst().draftProblem()).contains("no such thing"));
         assertThat(host.shards().getFirst().phase()).isEqualTo(ShardPhase.SERVING);
         loader.refusal = "";
-        now.addAndGet(60_001);
+        time.advance(Duration.ofMillis(59_999));
+        assertThat(host.shards().getFirst().draftProblem()).contains("no such thing");
+        time.advance(Duration.ofMillis(1));
         await().until(() -> !host.shards().getFirst().draftModel().isEmpty());
     }
 }

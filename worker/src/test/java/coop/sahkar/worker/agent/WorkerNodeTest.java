@@ -14,7 +14,10 @@ import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
 import coop.sahkar.worker.store.Publisher;
@@ -49,6 +52,7 @@ class WorkerNodeTest {
     @TempDir Path directory;
 
     private final List<WorkerNode> nodes = new ArrayList<>();
+    private Time time = TestDefaults.TIME;
     private FakePool pool;
     private Publication publication;
 
@@ -58,7 +62,7 @@ class WorkerNodeTest {
         publication =
                 Publisher.publish(
                         resource("sahkar-tiny-F16.gguf"),
-                        PublishOptions.local(List.of(pool.address())),
+                        PublishOptions.local(List.of(pool.address())).withTime(time),
                         Progress.NONE);
     }
 
@@ -89,15 +93,18 @@ class WorkerNodeTest {
     }
 
     private WorkerNode node(String name) throws WorkerException {
-        WorkerNode node =
-                WorkerNode.start(options(name).build(), WorkerListener.SILENT, Time.system());
+        return node(name, options(name));
+    }
+
+    private WorkerNode node(String name, WorkerOptions.Builder options) throws WorkerException {
+        WorkerNode node = WorkerNode.start(options.build(), WorkerListener.SILENT, time);
         nodes.add(node);
         await().until(() -> pool.attached(name));
         return node;
     }
 
     private void awaitServing(String name) {
-        await().atMost(Duration.ofMinutes(5)).until(() -> pool.serving(name, 1));
+        await().until(() -> pool.serving(name, 1));
     }
 
     private List<GenerationEvent> run(WorkerNode head, SignedTicket ticket, String question) {
@@ -106,7 +113,7 @@ class WorkerNodeTest {
         try {
             List<GenerationEvent> events = new ArrayList<>();
             HeadGrpc.newBlockingStub(channel)
-                    .withDeadlineAfter(5, TimeUnit.MINUTES)
+                    .withDeadlineAfter(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
                     .run(request(ticket, question))
                     .forEachRemaining(events::add);
             return events;
@@ -160,7 +167,7 @@ class WorkerNodeTest {
                 continue;
             }
             String question = prompt.get("messages").get(0).get("content").asString();
-            SignedTicket ticket = pool.ticket(publication.modelId(), BLOCKS, names, THIRDS);
+            SignedTicket ticket = pool.ticket(publication.modelId(), BLOCKS, names, THIRDS, time);
             List<GenerationEvent> events = run(nodes.getFirst(), ticket, question);
             assertThat(events.getLast().hasFinished()).as("%s", events.getLast()).isTrue();
             assertThat(tokens(events)).as(question).isEqualTo(ints(prompt.get("output_ids")));
@@ -176,6 +183,33 @@ class WorkerNodeTest {
             assertThat(seen.get("sahkar_ring_sent_total")).isPositive();
             assertThat(seen.get("sahkar_ring_violations_total")).isZero();
             assertThat(seen.get("sahkar_store_bytes")).isBetween(1e5, 1e8);
+        }
+    }
+
+    @Test
+    void workersServeAndCloseOnAClockThatIsPausedOrJumps() throws Exception {
+        try (ManualTime paused = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR)) {
+            time = paused;
+            List<String> names = List.of("w1", "w2", "w3");
+            for (int i = 0; i < names.size(); i++) {
+                String name = names.get(i);
+                node(name, options(name).codecs(RingOptions.defaults(name).remoteCodecs()));
+                pool.assign(name, publication.modelId(), CELLS, THIRDS.get(i));
+            }
+            names.forEach(this::awaitServing);
+
+            for (int round = 0; round < 2; round++) {
+                SignedTicket ticket =
+                        pool.ticket(publication.modelId(), BLOCKS, names, THIRDS, time);
+                List<GenerationEvent> events = run(nodes.getFirst(), ticket, "Who are you?");
+                assertThat(events.getLast().hasFinished()).as("%s", events.getLast()).isTrue();
+                assertThat(tokens(events)).isNotEmpty();
+                paused.jump(Duration.ofMinutes(10));
+            }
+            for (WorkerNode node : nodes) {
+                assertThat(metrics(node).get("sahkar_ring_broken_links_total")).isZero();
+            }
+            nodes.forEach(WorkerNode::close);
         }
     }
 
@@ -208,7 +242,7 @@ class WorkerNodeTest {
         pool.assign("w1", publication.modelId(), CELLS, all);
         awaitServing("w1");
         SignedTicket ticket =
-                pool.ticket(publication.modelId(), BLOCKS, List.of("w1"), List.of(all));
+                pool.ticket(publication.modelId(), BLOCKS, List.of("w1"), List.of(all), time);
         List<GenerationEvent> events = run(again, ticket, "Who are you?");
         assertThat(events.getLast().hasFinished()).isTrue();
     }
@@ -224,9 +258,8 @@ class WorkerNodeTest {
     @Test
     void letsNoSecondWorkerUseItsData() throws Exception {
         node("w1");
-        assertThatThrownBy(() ->
-                        WorkerNode.start(
-                                options("w1").build(), WorkerListener.SILENT, Time.system()))
+        assertThatThrownBy(
+                        () -> WorkerNode.start(options("w1").build(), WorkerListener.SILENT, time))
                 .isInstanceOf(WorkerException.class)
                 .hasMessageContaining("another worker uses the data directory");
     }
@@ -236,7 +269,7 @@ class WorkerNodeTest {
         String endpoint = node("w1").self().endpoint();
         int port = Integer.parseInt(endpoint.substring(endpoint.lastIndexOf(':') + 1));
         WorkerOptions taken = options("w2").address("127.0.0.1", port, "127.0.0.1").build();
-        assertThatThrownBy(() -> WorkerNode.start(taken, WorkerListener.SILENT, Time.system()))
+        assertThatThrownBy(() -> WorkerNode.start(taken, WorkerListener.SILENT, time))
                 .isInstanceOf(WorkerException.class)
                 .hasMessageContaining("cannot listen");
         node("w2");

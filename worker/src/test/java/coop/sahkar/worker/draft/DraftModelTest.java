@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.LoadedStage;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.Stage;
@@ -49,7 +50,8 @@ class DraftModelTest {
                 new DraftModel(
                         "test",
                         () -> new LoadedStage(stage(cells), new Numbers()),
-                        ArithmeticStage.VOCABULARY);
+                        ArithmeticStage.VOCABULARY,
+                        TestDefaults.TIME);
         made.launch();
         return made;
     }
@@ -82,15 +84,17 @@ class DraftModelTest {
                 new DraftModel(
                         "test",
                         () -> new LoadedStage(new BrokenStage(), new Numbers()),
-                        ArithmeticStage.VOCABULARY);
+                        ArithmeticStage.VOCABULARY,
+                        TestDefaults.TIME);
         try (failing) {
             failing.launch();
-            failing.ready().get(5, TimeUnit.MINUTES);
+            failing.ready().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
             Drafter drafter = new Drafter();
             failing.follow(new SessionId(1, 2), TEXT, 0, drafter, told::release);
             drafter.model().behind(TEXT, TEXT.length);
             drafter.model().wants(1, true);
-            assertThat(failing.lost().get(5, TimeUnit.MINUTES)).hasMessage("broken");
+            assertThat(failing.lost().get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                    .hasMessage("broken");
         }
     }
 
@@ -140,7 +144,7 @@ class DraftModelTest {
             source.wants(count, true);
             made = source.behind(text, text.length);
             if (made.count() < count) {
-                assertThat(told.tryAcquire(5, TimeUnit.MINUTES)).isTrue();
+                assertThat(told.tryAcquire(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
             }
         }
         return made.first(count);
@@ -202,7 +206,8 @@ class DraftModelTest {
                         () -> {
                             throw new StageException("no such file");
                         },
-                        9);
+                        9,
+                        TestDefaults.TIME);
         broken.launch();
         assertThatThrownBy(() -> broken.ready().join()).hasRootCauseMessage("no such file");
     }

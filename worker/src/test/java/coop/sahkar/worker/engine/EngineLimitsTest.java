@@ -15,4 +15,10 @@ class EngineLimitsTest {
         assertThat(limits.idleNanos(TimeUnit.SECONDS.toNanos(10)))
                 .isEqualTo(TimeUnit.SECONDS.toNanos(320));
     }
+
+    @Test
+    void theTimeoutFactorStretchesTheIdleTimeout() {
+        assertThat(EngineLimits.DEFAULT.withTimeoutFactor(1_000).idleNanos(0))
+                .isEqualTo(TimeUnit.SECONDS.toNanos(60_000));
+    }
 }

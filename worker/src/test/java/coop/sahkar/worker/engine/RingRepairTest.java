@@ -6,6 +6,7 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.head.Reroute;
 import coop.sahkar.worker.head.Rerouting;
 import java.util.LinkedHashMap;
@@ -94,6 +95,70 @@ class RingRepairTest {
         assertThat(moved)
                 .isGreaterThanOrEqualTo(tokensBefore == 0 ? 0 : PROMPT.length + tokensBefore - 2);
         GenerationRingTest.assertAllFree(ring);
+    }
+
+    private void stretchTimeouts() {
+        EngineLimits limits = EngineLimits.DEFAULT.withTimeoutFactor(TestDefaults.TIMEOUT_FACTOR);
+        ring =
+                new RingSimulation(11, limits, new BatchPolicy(8, 4, 2, 4, 3))
+                        .with(ROUTE, 300, 4)
+                        .with(SpareRouting.spares(ROUTE, 1), 300, 4);
+        routing = new SpareRouting(ring, new Random(4));
+    }
+
+    /** Each step of the hand-over takes longer than its unstretched timeout. */
+    @ParameterizedTest
+    @ValueSource(strings = {"w1", "w2"})
+    void withStretchedTimeoutsAVerySlowHandOverRecomputesNothing(String leaver) {
+        stretchTimeouts();
+        start();
+        goOnUntil(() -> sink.tokens.size() == 8);
+        ring.worker(leaver).core.leave();
+        goOnUntil(() -> routing.asked == 1);
+        ring.tick(6_000); // the head waits for the new route
+        goOnUntil(() -> !sink.routes.isEmpty());
+        String heir = leaver + "a";
+        ring.freeze(heir);
+        ring.settle();
+        ring.tick(6_000); // the leaver waits for the request
+        ring.thaw(heir);
+        ring.freeze(leaver);
+        ring.settle();
+        ring.tick(6_000); // its successor waits for the cache
+        ring.thaw(leaver);
+        ring.settle();
+
+        assertWhole();
+        assertThat(sink.routes).hasSize(1);
+        assertThat(ring.worker(heir).stats().moved()).isEqualTo(1);
+        assertThat(ring.workers.values()).allMatch(worker -> worker.stats().notMoved() == 0);
+        int rows = PROMPT.length + sink.tokens.size() - 1;
+        assertThat(computed().values().stream().mapToInt(Integer::intValue).sum())
+                .isBetween(3 * rows, 3 * rows + 3 * FED_AGAIN + 2);
+    }
+
+    @Test
+    void theFactorDoesNotDelayALeaveWhoseCacheIsTooSmallToMove() {
+        stretchTimeouts();
+        ring.routing = routing;
+        ring.start(Routes.start(TICKET, SEED, Routes.prompt(3, 5), MOST, sink));
+        goOnUntil(() -> !sink.tokens.isEmpty());
+        ring.worker("w1").core.leave();
+        ring.settle();
+        assertThat(sink.routes).hasSize(1);
+        ring.tick(KvGiving.KEPT_MILLIS);
+        assertThat(ring.worker("w1").core.sessions()).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"w1", "w2"})
+    void theFactorDoesNotDelayTheRepairOfABrokenLink(String killed) {
+        stretchTimeouts();
+        start();
+        goOnUntil(() -> sink.tokens.size() == 8);
+        ring.kill(killed);
+        ring.settle();
+        assertWhole();
     }
 
     /** Where its KV cannot be had, the newcomer computes as after a loss. */

@@ -65,7 +65,7 @@ final class RingSimulation {
         final RouteStage place;
         final int kvCells;
         final int maxSequences;
-        StageMeter meter = new StageMeter();
+        StageMeter meter = new StageMeter(limits);
         FakeStage stage;
         FakeDisk disk;
         LogRoom logs;
@@ -99,7 +99,7 @@ final class RingSimulation {
 
         /** Comes back with an empty KV and no session. */
         void restart() {
-            meter = new StageMeter();
+            meter = new StageMeter(limits);
             stage = stage();
             disk = new FakeDisk(diskPages, pageBytes);
             logs = room();
@@ -158,7 +158,16 @@ final class RingSimulation {
                         }
                     };
             return new StageCore(
-                    loaded, rows, out, limits, logs, policy, meter, () -> nowNanos, this::question);
+                    loaded,
+                    rows,
+                    out,
+                    limits,
+                    logs,
+                    policy,
+                    meter,
+                    () -> nowNanos,
+                    () -> nowNanos,
+                    this::question);
         }
     }
 
@@ -295,13 +304,18 @@ final class RingSimulation {
     void pass(long millis) {
         long until = nowNanos + TimeUnit.MILLISECONDS.toNanos(millis);
         while (nowNanos < until) {
-            nowNanos += TICK_NANOS;
-            for (Worker worker : workers.values()) {
-                if (runs(worker.place.workerId())) {
-                    worker.core.tick();
-                }
-            }
+            tick(TimeUnit.NANOSECONDS.toMillis(TICK_NANOS));
             settle();
+        }
+    }
+
+    /** Advances the clock and ticks once; messages and batches stay where they are. */
+    void tick(long millis) {
+        nowNanos += TimeUnit.MILLISECONDS.toNanos(millis);
+        for (Worker worker : workers.values()) {
+            if (runs(worker.place.workerId())) {
+                worker.core.tick();
+            }
         }
     }
 

@@ -5,10 +5,14 @@ import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.StageMessage.Open;
 import coop.sahkar.worker.engine.StageMessage.Probe;
 import coop.sahkar.worker.engine.StageMessage.ProbeAnswer;
+import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.TextAssembler;
 import coop.sahkar.worker.simulate.LetterVocabulary;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -21,15 +25,20 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ThreadFactory;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import org.awaitility.core.ConditionFactory;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Engines with real threads, joined by links that hold back what a full mailbox refuses. */
+/**
+ * Engines with real threads, joined by links that hold back what a full mailbox refuses. Their
+ * clock is paused unless a test moves it.
+ */
 class StageEngineTest {
     private static final int[] PROMPT = Routes.prompt(30, 5);
 
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private final Map<String, StageEngine> engines = new ConcurrentHashMap<>();
     private final Map<String, FakeStage> stages = new ConcurrentHashMap<>();
     private final Map<String, ExecutorService> wires = new ConcurrentHashMap<>();
@@ -40,6 +49,7 @@ class StageEngineTest {
     void closeAll() {
         engines.values().forEach(StageEngine::close);
         wires.values().forEach(ExecutorService::shutdownNow);
+        time.close();
     }
 
     private StageEngine engine(RouteStage place, EngineLimits limits) {
@@ -55,7 +65,8 @@ class StageEngineTest {
                         LogRoom.inMemory(1 << 20),
                         new BatchPolicy(8, 4, 2, 4, 3),
                         (state, why) -> states.add(id + " " + state + why),
-                        Rerouting.NONE);
+                        Rerouting.NONE,
+                        time);
         stages.put(id, stage);
         engines.put(id, engine);
         engine.launch();
@@ -84,7 +95,7 @@ class StageEngineTest {
     }
 
     private static EngineLimits narrow() {
-        return new EngineLimits(4, 10, 1 << 20, 300_000, 20_000, 2000, 1, 5000);
+        return new EngineLimits(4, 10, 1 << 20, 60_000, 20_000, 2000, 1, 5000);
     }
 
     private StageEngine ring(int count, EngineLimits limits) {
@@ -94,7 +105,7 @@ class StageEngineTest {
     }
 
     private static ConditionFactory soon() {
-        return await().pollDelay(Duration.ZERO).pollInterval(Duration.ofMillis(2));
+        return await().pollInterval(Duration.ofMillis(2));
     }
 
     private FakeStage stage() {
@@ -142,12 +153,13 @@ class StageEngineTest {
                         LogRoom.inMemory(1 << 20),
                         BatchPolicy.DEFAULT,
                         (state, why) -> states.add(state + " " + why),
-                        Rerouting.NONE);
+                        Rerouting.NONE,
+                        time);
         engine.launch();
         soon().until(() -> engine.state() == EngineState.FAILED);
         soon().until(() -> states.contains("FAILED the file is cut off"));
         assertThat(engine.shape())
-                .failsWithin(Duration.ofMinutes(5))
+                .failsWithin(TestDefaults.HANG)
                 .withThrowableThat()
                 .havingRootCause()
                 .isInstanceOf(StageException.class);
@@ -201,12 +213,12 @@ class StageEngineTest {
         RecordingSink running = new RecordingSink();
         RecordingSink waiting = new RecordingSink();
         head.start(Routes.start(Routes.ticket(1, 1, Routes.even(1), 120), 1, PROMPT, 90, running));
-        computing.await();
+        assertThat(computing.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         Thread closing = Thread.ofPlatform().start(head::close);
         soon().until(() -> closing.getState() == Thread.State.TIMED_WAITING);
         head.start(Routes.start(Routes.ticket(2, 1, Routes.even(1), 120), 1, PROMPT, 90, waiting));
         goOn.countDown();
-        closing.join();
+        assertThat(closing.join(TestDefaults.HANG)).isTrue();
         assertThat(running.problem).isNotNull();
         assertThat(running.problem.kind()).isEqualTo(Problem.Kind.WORKER_LOST);
         assertThat(waiting.problem).isNotNull();
@@ -227,7 +239,7 @@ class StageEngineTest {
         RecordingSink sink = new RecordingSink();
         var ticket = Routes.ticket(1, 1, Routes.even(1), 120);
         head.start(Routes.start(ticket, 3, PROMPT, 5, sink));
-        computing.await();
+        assertThat(computing.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         assertThat(head.offer(new Probe(ticket, 0, 7))).isTrue();
         assertThat(answers)
                 .singleElement()
@@ -249,7 +261,7 @@ class StageEngineTest {
         RecordingSink sink = new RecordingSink();
         var ticket = Routes.ticket(1, 1, Routes.even(1), 120);
         head.start(Routes.start(ticket, 3, PROMPT, 5, sink));
-        computing.await();
+        assertThat(computing.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         Open some = new Open(ticket, 0, Routes.sampling(1));
         for (int i = 0; i < 4; i++) {
             assertThat(head.offer(some)).isTrue();
@@ -281,6 +293,21 @@ class StageEngineTest {
         assertThat(head.state()).isEqualTo(EngineState.SERVING);
     }
 
+    @Test
+    void aCachedPrefixExpiresOnTheInjectedClock() {
+        StageEngine head = ring(1, EngineLimits.DEFAULT);
+        RecordingSink sink = new RecordingSink();
+        var ticket = Routes.ticket(1, 1, Routes.even(1), 120);
+        var text = new TextAssembler(new LetterVocabulary(), List.of(), 0);
+        head.start(
+                new GenerationStart(
+                        ticket, Routes.sampling(3), PROMPT, new int[0], 5, text, sink, 1, 60_000));
+        soon().until(() -> head.stats().resting() == 1);
+
+        time.jump(Duration.ofMinutes(1));
+        soon().until(() -> head.stats().resting() == 0);
+    }
+
     /** The stage says when it computes, and waits there until it may go on. */
     private void holdStage(CountDownLatch computing, CountDownLatch goOn) {
         stage().beforeCompute =
@@ -292,7 +319,7 @@ class StageEngineTest {
 
     private static void awaitLatch(CountDownLatch latch) {
         try {
-            latch.await();
+            assertThat(latch.await(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -31,7 +31,7 @@ class HeadGenerationTest {
                 new GenerationStart(
                         TICKET, Routes.sampling(1), PROMPT, committed, maxTokens, text, sink, 1, 0);
         HeadGeneration generation =
-                new HeadGeneration(start, new LetterVocabulary(), 4, 2, STALL_MILLIS, micros(0));
+                new HeadGeneration(start, new LetterVocabulary(), 4, 2, STALL_MILLIS, 1, micros(0));
         generation.begin();
         return generation;
     }
@@ -89,6 +89,7 @@ class HeadGenerationTest {
                         4,
                         2,
                         STALL_MILLIS,
+                        1,
                         micros(0));
         generation.begin();
 
@@ -158,7 +159,7 @@ class HeadGenerationTest {
                         1,
                         0);
         HeadGeneration generation =
-                new HeadGeneration(start, new LetterVocabulary(), 4, 2, STALL_MILLIS, micros(0));
+                new HeadGeneration(start, new LetterVocabulary(), 4, 2, STALL_MILLIS, 1, micros(0));
         feedAll(generation);
         onToken(generation, 10, 2, 0);
         onToken(generation, 11, 3, 0);
@@ -285,7 +286,8 @@ class HeadGenerationTest {
                 new GenerationStart(
                         TICKET, Routes.sampling(1), prompt, NONE, maxTokens, text, sink, 1, 0);
         HeadGeneration generation =
-                new HeadGeneration(start, new LetterVocabulary(), 32, 2, STALL_MILLIS, micros(0));
+                new HeadGeneration(
+                        start, new LetterVocabulary(), 32, 2, STALL_MILLIS, 1, micros(0));
         generation.begin();
         assertThat(shown(generation.next(8, micros(0)))).isEqualTo("0+20?");
         generation.onToken(token(20, 1), micros(10));

@@ -4,7 +4,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
@@ -20,6 +19,8 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.StageInbox;
 import coop.sahkar.worker.engine.StageMessage;
@@ -36,6 +37,8 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
@@ -52,6 +55,8 @@ final class HeadServiceTest {
     private static final long NOW = 1_800_000_000_000L;
     private static final int CONTEXT = 64;
 
+    private final ManualTime time =
+            new ManualTime(Instant.ofEpochMilli(NOW), TestDefaults.TIMEOUT_FACTOR);
     private final Model model = new Model();
     private KeyPair keys;
     private Ring ring;
@@ -131,7 +136,7 @@ final class HeadServiceTest {
                             throw new IOException("there is no relay");
                         },
                         Transport.OPEN,
-                        PoolClock.of(() -> NOW));
+                        time);
         HeadHost host =
                 (id, span) ->
                         id.equals(MODEL) && span.equals(new Span(0, 2))
@@ -140,7 +145,7 @@ final class HeadServiceTest {
         int port =
                 ring.listen(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0),
-                                List.of(new HeadService("w", host, ring.directory(), () -> NOW)))
+                                List.of(new HeadService("w", host, ring.directory(), time)))
                         .port();
         ring.directory()
                 .register(MODEL, new StageShape(new Span(0, 2), 2, 8, 258, 64, 4, 16), new Deaf());
@@ -151,6 +156,7 @@ final class HeadServiceTest {
     void stop() {
         channel.shutdownNow();
         ring.close();
+        time.close();
     }
 
     private RunRequest order(UnaryOperator<GenerateRequest.Builder> change) {
@@ -188,7 +194,7 @@ final class HeadServiceTest {
     }
 
     private GenerationStart started() throws InterruptedException {
-        GenerationStart start = model.started.poll(5, TimeUnit.MINUTES);
+        GenerationStart start = model.started.poll(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
         assertThat(start).isNotNull();
         return start;
     }
@@ -315,6 +321,21 @@ final class HeadServiceTest {
     void aFullEngineIsOverloaded() {
         model.full = true;
         assertThat(refusal(order(r -> r.setPrompt("a"))).kind()).isEqualTo(Problem.Kind.OVERLOADED);
+    }
+
+    @Test
+    void aGenerationOutlivesItsGatewayForTheRequestedTime() throws Exception {
+        Context.CancellableContext context = Context.current().withCancellation();
+        context.run(
+                () -> run(order(r -> r.setPrompt("a")).toBuilder().setOrphanMillis(3_000).build()));
+        started();
+        context.cancel(null);
+        time.awaitScheduled(2); // beside the ring's sweep
+
+        time.advance(Duration.ofMillis(2_999));
+        assertThat(model.cancelled).isEmpty();
+        time.advance(Duration.ofMillis(1));
+        assertThat(model.cancelled).hasSize(1);
     }
 
     @Test

@@ -18,7 +18,7 @@ class RepairTest {
     private static final Problem LOST = Problem.of(Problem.Kind.WORKER_LOST, "Worker w1 is gone.");
     private static final Problem NONE = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "No spare.");
 
-    private final Repair repair = new Repair(FIRST);
+    private final Repair repair = new Repair(FIRST, 1);
 
     private static SealedTicket route(int epoch, String middle, String tail) {
         List<RouteStage> stages = new ArrayList<>(Routes.even(3));
@@ -222,5 +222,13 @@ class RepairTest {
         assertThat(repair.answered(new Reroute.Found(route(i + 1, "s" + i, "w2")), now))
                 .isInstanceOf(Repair.Reopen.class);
         return now + millis(10);
+    }
+
+    @Test
+    void theFactorStretchesTheWaitForACoordinator() {
+        Repair stretched = new Repair(FIRST, 100);
+        ask(stretched.lost("w1", LOST, 0));
+        assertThat(stretched.look(100 * Repair.ANSWER_NANOS - 1)).isInstanceOf(Repair.Rest.class);
+        assertThat(stretched.look(100 * Repair.ANSWER_NANOS)).isInstanceOf(Repair.GiveUp.class);
     }
 }

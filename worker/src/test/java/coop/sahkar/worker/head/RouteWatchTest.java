@@ -19,7 +19,7 @@ class RouteWatchTest {
     private static final SessionId SESSION = new SessionId(1, 2);
     private static final long BATCH = millis(2);
 
-    private final RouteWatch watch = new RouteWatch(3, millis(1));
+    private RouteWatch watch = new RouteWatch(3, 1, millis(1));
     private long now = millis(1);
 
     private static long millis(long millis) {
@@ -257,7 +257,30 @@ class RouteWatchTest {
 
     @Test
     void aHeadThatIsTheWholeRouteWatchesNobody() {
-        RouteWatch alone = new RouteWatch(1, 0);
+        RouteWatch alone = new RouteWatch(1, 1, 0);
         assertThat(alone.look(millis(100_000), BATCH)).isEqualTo(new Fine());
+    }
+
+    @Test
+    void theFactorStretchesTheDeadlineAndTheProbeTimeout() {
+        watch = new RouteWatch(3, 100, now);
+        trips(5, 10);
+        assertThat(after(29_999)).isEqualTo(new Fine());
+        assertThat(after(1)).isEqualTo(new ProbeAll(1));
+        answers(1, 0, 9, 9, 9);
+        answers(1, 1, 9, 9, 9);
+        assertThat(after(39_999)).isEqualTo(new Fine());
+        assertThat(after(1))
+                .isEqualTo(new Lost(List.of(2), "did not answer a probe within 40000 ms"));
+    }
+
+    @Test
+    void theFactorStretchesTheTripTimeThatCountsAsSlow() {
+        watch = new RouteWatch(3, 100, now);
+        trips(RouteWatch.TRIPS + 1, 40);
+        trips(RouteWatch.TRIPS, 32_000);
+        assertThat(after(0)).isEqualTo(new Fine());
+        trips(RouteWatch.TRIPS, 32_001);
+        assertThat(after(0)).isEqualTo(new ProbeAll(1));
     }
 }

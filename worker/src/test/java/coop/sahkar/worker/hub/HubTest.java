@@ -3,11 +3,11 @@ package coop.sahkar.worker.hub;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.web.Web;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -52,8 +52,9 @@ class HubTest {
     }
 
     private static HubModel find(String typed, Map<String, String> environment) throws Exception {
-        try (Web web = Web.of(environment, Duration.ofSeconds(20))) {
-            return new Hub(web).find(HubName.of(typed, "127.0.0.1").orElseThrow());
+        try (Web web = Web.of(environment, TestDefaults.HANG)) {
+            return new Hub(web, TestDefaults.TIME)
+                    .find(HubName.of(typed, "127.0.0.1").orElseThrow());
         }
     }
 
@@ -123,7 +124,7 @@ class HubTest {
 
     @Test
     void aHubThatIsNoneIsNamed() {
-        assertThatThrownBy(() -> Web.of(Map.of("HF_ENDPOINT", "hub"), Duration.ofSeconds(1)))
+        assertThatThrownBy(() -> Web.of(Map.of("HF_ENDPOINT", "hub"), TestDefaults.HANG))
                 .hasMessageContaining("HF_ENDPOINT is \"hub\"");
     }
 

@@ -189,6 +189,8 @@ public final class SmallHub implements AutoCloseable {
     }
 
     private void send(HttpExchange exchange) throws IOException {
+        // On a reused connection, Nagle's algorithm delays each response by 40 ms.
+        exchange.getResponseHeaders().set("Connection", "close");
         try (exchange) {
             String path = exchange.getRequestURI().getPath();
             if (exchange.getRequestHeaders().containsKey("Authorization")) {

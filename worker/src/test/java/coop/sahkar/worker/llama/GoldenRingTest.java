@@ -8,6 +8,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.BatchPolicy;
 import coop.sahkar.worker.engine.EngineLimits;
 import coop.sahkar.worker.engine.LoadedStage;
@@ -105,7 +106,8 @@ class GoldenRingTest {
                             LogRoom.inMemory(LogRoom.MEMORY_BYTES),
                             BatchPolicy.DEFAULT,
                             (_, _) -> {},
-                            Rerouting.NONE);
+                            Rerouting.NONE,
+                            TestDefaults.TIME);
             engines.put(place.workerId(), engine);
         }
         engines.values().forEach(StageEngine::launch);

@@ -1,13 +1,15 @@
 package coop.sahkar.worker.peers;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.SortedMap;
@@ -17,29 +19,37 @@ import org.junit.jupiter.api.Test;
 
 /** Over real sockets. */
 class PeerMeterTest {
+    private static final int FIRST_ROUND_MILLIS = 200;
     private static final int OFTEN_MILLIS = 1_000;
     private final Map<String, SortedMap<String, Integer>> told = new ConcurrentHashMap<>();
 
     @Test
     void measuresPeersAndNoticesThoseThatAreGone() throws Exception {
+        int maxMicros = (int) TimeUnit.SECONDS.toMicros(TestDefaults.HANG_SECONDS);
         Server peer = serve("there");
         PeerAddress there = new PeerAddress("there", "127.0.0.1:" + peer.getPort());
         PeerAddress other = new PeerAddress("else", "127.0.0.1:" + peer.getPort());
         PeerAddress wrong = new PeerAddress("wrong", "no endpoint");
-        try (PeerMeter meter = new PeerMeter(told::put, Transport.OPEN)) {
+        try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+                PeerMeter meter = new PeerMeter(told::put, Transport.OPEN, time)) {
             meter.wanted("c", List.of(there, other, wrong), OFTEN_MILLIS);
-            await().atMost(5, TimeUnit.MINUTES)
-                    .untilAsserted(() ->
-                            assertThat(told.get("c"))
-                                    .containsEntry("else", PeerBook.UNREACHABLE)
-                                    .containsEntry("wrong", PeerBook.UNREACHABLE)
-                                    .hasEntrySatisfying(
-                                            "there",
-                                            micros -> assertThat(micros).isBetween(1, 1_000_000)));
-            peer.shutdownNow();
-            await().atMost(5, TimeUnit.MINUTES)
-                    .untilAsserted(() ->
-                            assertThat(told.get("c")).containsEntry("there", PeerBook.UNREACHABLE));
+            time.awaitScheduled(1);
+            // A peer is unreachable after three failed rounds.
+
+            time.advance(Duration.ofMillis(FIRST_ROUND_MILLIS + 2 * OFTEN_MILLIS));
+            assertThat(told.remove("c"))
+                    .containsEntry("else", PeerBook.UNREACHABLE)
+                    .containsEntry("wrong", PeerBook.UNREACHABLE)
+                    .hasEntrySatisfying(
+                            "there", micros -> assertThat(micros).isBetween(1, maxMicros));
+
+            peer.shutdownNow().awaitTermination();
+            time.advance(Duration.ofMillis(3 * OFTEN_MILLIS - 1));
+            assertThat(told.get("c"))
+                    .containsKey("there")
+                    .doesNotContainEntry("there", PeerBook.UNREACHABLE);
+            time.advance(Duration.ofMillis(1));
+            assertThat(told.get("c")).containsEntry("there", PeerBook.UNREACHABLE);
         } finally {
             peer.shutdownNow();
         }

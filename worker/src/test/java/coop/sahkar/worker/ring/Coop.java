@@ -6,6 +6,7 @@ import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.testing.TestDefaults;
 import java.net.InetAddress;
 import java.net.Socket;
 import java.security.GeneralSecurityException;
@@ -21,18 +22,18 @@ import javax.net.ssl.TrustManager;
 /** A co-operative for tests: its authority, and certificates of any kind. */
 final class Coop {
     private static final long DAY = TimeUnit.DAYS.toMillis(1);
-    private static final int PATIENCE_MILLIS = 300_000;
 
     private final CertificateAuthority authority;
 
     Coop() throws GeneralSecurityException {
         authority =
-                CertificateAuthority.create("test", System.currentTimeMillis(), new SecureRandom());
+                CertificateAuthority.create(
+                        "test", TestDefaults.TIME.unixMillis(), new SecureRandom());
     }
 
     /** A node whose certificate is in time. */
     NodeTls node(Role role, String id) throws GeneralSecurityException {
-        return node(role, id, System.currentTimeMillis());
+        return node(role, id, TestDefaults.TIME.unixMillis());
     }
 
     /** A node whose certificate was made at a time, for a day. */
@@ -44,12 +45,12 @@ final class Coop {
                         pair.getPrivate(),
                         authority.issue(name, pair.getPublic(), List.of(), madeAtMillis, DAY),
                         authority.certificate()),
-                System::currentTimeMillis);
+                TestDefaults.TIME::unixMillis);
     }
 
     /** A node whose certificate was good until yesterday. */
     NodeTls expired(Role role, String id) throws GeneralSecurityException {
-        return node(role, id, System.currentTimeMillis() - 2 * DAY);
+        return node(role, id, TestDefaults.TIME.unixMillis() - 2 * DAY);
     }
 
     /** Dials a port of this machine with a certificate and shakes hands. */
@@ -60,7 +61,7 @@ final class Coop {
                 new TrustManager[] {as.trust(PeerRule.MEMBER)},
                 null);
         Socket plain = new Socket(InetAddress.getLoopbackAddress(), port);
-        plain.setSoTimeout(PATIENCE_MILLIS);
+        plain.setSoTimeout((int) TestDefaults.HANG.toMillis());
         plain.setTcpNoDelay(true);
         SSLSocket socket =
                 (SSLSocket) context.getSocketFactory().createSocket(plain, "localhost", port, true);

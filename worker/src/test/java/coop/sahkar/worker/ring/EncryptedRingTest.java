@@ -17,6 +17,8 @@ import coop.sahkar.proto.v1.LinkHello;
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.OpenSession;
 import coop.sahkar.proto.v1.RingMessage;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.StageMessage;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -33,9 +35,9 @@ import org.junit.jupiter.api.Test;
 
 /** Links between workers that show certificates, and strangers who would like to be one. */
 class EncryptedRingTest {
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
 
     private final Map<String, NodeTls> nodes = new TreeMap<>();
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
     private Coop coop;
     private Pool pool;
     private SealedTicket ticket;
@@ -46,11 +48,7 @@ class EncryptedRingTest {
         coop = new Coop();
         nodes.put("w0", coop.node(Role.WORKER, "w0"));
         nodes.put("w1", coop.node(Role.WORKER, "w1"));
-        pool =
-                new Pool(
-                        2,
-                        id -> RingOptions.defaults(id).withCodecs(List.of(HiddenCodec.F32)),
-                        id -> Transport.of(node(id)));
+        pool = new Pool(2, Pool::options, id -> Transport.of(node(id)), time);
         ticket = pool.ticket(1, 1);
         pool.admitAtHead(ticket);
         honest();
@@ -59,6 +57,7 @@ class EncryptedRingTest {
     @AfterEach
     void stop() {
         pool.close();
+        time.close();
     }
 
     /** One more frame of the session that runs all the time arrives, and nobody was lost by it. */
@@ -71,7 +70,7 @@ class EncryptedRingTest {
         }
         pool.worker(0).send(next, Pool.frames(Pool.frame(ticket, position++, 1)));
         int wanted = before + 1;
-        await().atMost(PATIENCE).until(() -> next.inbox.messages.size() == wanted);
+        await().until(() -> next.inbox.messages.size() == wanted);
         assertThat(pool.worker(0).inbox.lost).isEmpty();
         assertThat(next.inbox.lost).noneMatch(lost -> lost.startsWith("w0"));
     }
@@ -105,7 +104,7 @@ class EncryptedRingTest {
                             }
                         })
                 .isInstanceOf(IOException.class);
-        await().atMost(PATIENCE).until(() -> counters().refusedPeers() > before);
+        await().until(() -> counters().refusedPeers() > before);
         honest();
     }
 
@@ -121,7 +120,7 @@ class EncryptedRingTest {
 
     @Test
     void aCertificateOfTheFutureIsRefused() throws Exception {
-        long tomorrow = System.currentTimeMillis() + Duration.ofDays(1).toMillis();
+        long tomorrow = TestDefaults.TIME.unixMillis() + Duration.ofDays(1).toMillis();
         refused(coop.node(Role.WORKER, "w7", tomorrow + Duration.ofHours(2).toMillis()));
     }
 
@@ -212,13 +211,11 @@ class EncryptedRingTest {
     @Test
     void aWorkerThatIsRevokedIsHungUpOn() {
         node("w1").revocations().replace(List.of(node("w0").self().enrolment()));
-        await().atMost(PATIENCE)
-                .untilAsserted(() ->
-                        assertThat(pool.worker(1).inbox.lost)
-                                .anyMatch(lost -> lost.startsWith("w0")));
+        await().untilAsserted(() ->
+                assertThat(pool.worker(1).inbox.lost).anyMatch(lost -> lost.startsWith("w0")));
         int before = pool.worker(1).inbox.messages.size();
         pool.worker(0).send(pool.worker(1), Pool.frames(Pool.frame(ticket, position, 1)));
-        await().atMost(PATIENCE).until(() -> !pool.worker(0).inbox.lost.isEmpty());
+        await().until(() -> !pool.worker(0).inbox.lost.isEmpty());
         assertThat(pool.worker(1).inbox.messages).hasSize(before);
     }
 
@@ -226,14 +223,12 @@ class EncryptedRingTest {
     void aDialledWorkerMustBeTheOneThatIsMeant() throws Exception {
         nodes.put("w2", coop.node(Role.WORKER, "w7"));
         try (Pool other =
-                new Pool(1, _ -> RingOptions.defaults("w2"), _ -> Transport.of(node("w2")))) {
+                new Pool(1, _ -> Pool.options("w2"), _ -> Transport.of(node("w2")), time)) {
             Pool.Worker impostor = other.worker(0);
             assertThat(impostor.stage.workerId()).isEqualTo("w2");
             pool.worker(0).send(impostor, new StageMessage.Open(ticket, 1, Pool.GREEDY));
-            await().atMost(PATIENCE)
-                    .untilAsserted(() ->
-                            assertThat(pool.worker(0).inbox.lost)
-                                    .anyMatch(lost -> lost.startsWith("w2")));
+            await().untilAsserted(() ->
+                    assertThat(pool.worker(0).inbox.lost).anyMatch(lost -> lost.startsWith("w2")));
             assertThat(impostor.inbox.messages).isEmpty();
         }
     }
@@ -248,11 +243,13 @@ class EncryptedRingTest {
         honest();
     }
 
+    /** Netty judges a TLS record only when it is complete, and buffers at most 64 KiB for that. */
     @Test
-    void aHugeRecordOfAStrangerIsRefusedAtItsLength() throws IOException {
+    void aHugeRecordOfAStrangerIsRefused() throws IOException {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port())) {
-            socket.setSoTimeout((int) PATIENCE.toMillis());
-            socket.getOutputStream().write(new byte[] {22, 3, 3, (byte) 0xff, (byte) 0xff, 1});
+            socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
+            socket.getOutputStream().write(new byte[] {22, 3, 3, (byte) 0xff, (byte) 0xff});
+            socket.getOutputStream().write(new byte[0xffff]);
             endsWithoutAWelcome(socket);
         }
         honest();
@@ -267,18 +264,33 @@ class EncryptedRingTest {
         }
     }
 
-    @Test
-    void whoNeverFinishesAHandshakeIsHungUpOnInTime() throws IOException {
-        long begun = System.nanoTime();
-        try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port())) {
-            socket.setSoTimeout((int) PATIENCE.toMillis());
-            socket.getOutputStream().write(new byte[] {22, 3, 1, 2, 0, 1, 0});
-            honest();
-            endsWithoutAWelcome(socket);
+    /** Also a barrier: the network thread has then handled all earlier connections and tasks. */
+    private void anotherWorkerIsWelcomed() throws Exception {
+        try (RawLink link = RawLink.over(Coop.dial(coop.node(Role.WORKER, "w7"), port()))) {
+            link.send(hello("w7"));
+            assertThat(link.reply().hasWelcome()).isTrue();
         }
-        assertThat(Duration.ofNanos(System.nanoTime() - begun))
-                .isGreaterThan(Duration.ofSeconds(1))
-                .isLessThan(PATIENCE);
+    }
+
+    private Duration handshakeTimeout() {
+        return Duration.ofMillis(time.stretch(NodeTls.HANDSHAKE_MILLIS));
+    }
+
+    @Test
+    void whoNeverFinishesAHandshakeIsHungUpOnInTime() throws Exception {
+        try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port())) {
+            socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
+            socket.getOutputStream().write(new byte[] {22, 3, 1, 2, 0, 1, 0});
+            anotherWorkerIsWelcomed();
+            honest();
+
+            time.advance(handshakeTimeout().minusMillis(1));
+            anotherWorkerIsWelcomed();
+            assertThat(counters().refusedPeers()).isZero();
+            time.advance(Duration.ofMillis(1));
+            endsWithoutAWelcome(socket);
+            await().until(() -> counters().refusedPeers() == 1);
+        }
         honest();
     }
 
@@ -290,10 +302,11 @@ class EncryptedRingTest {
             for (int i = 0; i < 2 * HalfOpen.MOST_FROM_ONE; i++) {
                 strangers.add(new Socket(InetAddress.getLoopbackAddress(), port()));
             }
-            await().atMost(PATIENCE).until(() -> counters().refusedPeers() > before);
+            await().until(() -> counters().refusedPeers() >= before + HalfOpen.MOST_FROM_ONE);
             honest();
+            time.advance(handshakeTimeout());
             for (Socket stranger : strangers) {
-                stranger.setSoTimeout((int) PATIENCE.toMillis());
+                stranger.setSoTimeout((int) TestDefaults.HANG.toMillis());
                 endsWithoutAWelcome(stranger);
             }
         } finally {
@@ -302,9 +315,6 @@ class EncryptedRingTest {
             }
         }
         honest();
-        try (RawLink link = RawLink.over(Coop.dial(coop.node(Role.WORKER, "w7"), port()))) {
-            link.send(hello("w7"));
-            assertThat(link.reply().hasWelcome()).isTrue();
-        }
+        anotherWorkerIsWelcomed();
     }
 }

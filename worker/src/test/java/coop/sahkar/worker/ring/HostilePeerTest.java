@@ -24,6 +24,7 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.SessionFailed;
 import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.Tokens;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.StageMessage;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -335,7 +336,7 @@ final class HostilePeerTest {
     void whatIsNotEvenHttpIsHungUpOn() throws Exception {
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), pool.worker(1).port())) {
             socket.getOutputStream().write("GET / HTTP/1.1\r\n\r\n".getBytes(US_ASCII));
-            socket.setSoTimeout(10_000);
+            socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
             socket.getInputStream().readAllBytes(); // returns: the worker hangs up
         }
         honest(1);

@@ -1,6 +1,7 @@
 package coop.sahkar.worker.ring;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.HiddenCodec;
@@ -14,35 +15,98 @@ import coop.sahkar.proto.v1.LinkHello;
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.LinkWelcome;
 import coop.sahkar.proto.v1.RingMessage;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.Links;
 import coop.sahkar.worker.engine.StageMessage;
 import java.io.DataInputStream;
 import java.io.DataOutputStream;
+import java.io.EOFException;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.net.SocketException;
+import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 /** Links live as long as both ends do, used or not, whoever reads them; and no longer. */
 final class LinkLifeTest {
-    private static final int DIAL_MILLIS = 500;
-    private static final int KEEP_ALIVE_MILLIS = 500;
-    private static final int KEEP_ALIVE_TIMEOUT_MILLIS = 1_500;
+    private static final RingOptions DEFAULTS = RingOptions.defaults("w");
 
-    private static RingOptions impatient(String id) {
-        return options(id, DIAL_MILLIS, KEEP_ALIVE_MILLIS, KEEP_ALIVE_TIMEOUT_MILLIS);
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+    private final Duration dialTimeout =
+            Duration.ofMillis(time.stretch(DEFAULTS.dialTimeoutMillis()));
+    private final Duration maxSilence =
+            Duration.ofMillis(
+                    time.stretch(
+                            (long) DEFAULTS.keepAliveMillis() + DEFAULTS.keepAliveTimeoutMillis()));
+
+    @AfterEach
+    void stop() {
+        time.close();
     }
 
-    private static RingOptions options(String id, int dial, int keepAlive, int timeout) {
-        List<HiddenCodec> codecs = List.of(HiddenCodec.F32);
+    /** With sessions that outlast every link timeout. */
+    private static RingOptions options(String id, int dialMillis) {
+        List<HiddenCodec> codecs = DEFAULTS.remoteCodecs();
         return new RingOptions(
-                id, codecs, codecs, dial, keepAlive, timeout, 4_096, 1 << 27, 8, 8, 60_000);
+                id,
+                codecs,
+                codecs,
+                dialMillis,
+                DEFAULTS.keepAliveMillis(),
+                DEFAULTS.keepAliveTimeoutMillis(),
+                4_096,
+                1 << 27,
+                8,
+                8,
+                Duration.ofDays(1).toMillis());
+    }
+
+    /** Returns when the worker's network thread has handled all earlier bytes and tasks. */
+    private static void barrier(Pool.Worker worker) throws IOException {
+        try (RawLink link = RawLink.dial(worker.port())) {
+            link.send(hello(""));
+            assertThat(link.lastReply().hasRefused()).isTrue();
+        }
+    }
+
+    private static RingMessage hello(String id) {
+        return RingMessage.newBuilder()
+                .setHello(
+                        LinkHello.newBuilder()
+                                .setProtocol(ProtocolVersions.ours())
+                                .setWorkerId(id)
+                                .addCodecs(HiddenCodecMessage.HIDDEN_CODEC_F16))
+                .build();
+    }
+
+    private static RouteStage quietStage(ServerSocket peer) {
+        return new RouteStage("quiet", "127.0.0.1:" + peer.getLocalPort(), new Span(2, 4));
+    }
+
+    private static ServerSocket listen() throws IOException {
+        ServerSocket peer = new ServerSocket(0, 1, InetAddress.getLoopbackAddress());
+        peer.setSoTimeout((int) TestDefaults.HANG.toMillis());
+        return peer;
+    }
+
+    /** The silence is noticed at the first heartbeat after the timeout. */
+    private void assertLostAfterMaxSilence(Pool.Worker worker) throws IOException {
+        barrier(worker);
+        time.advance(maxSilence);
+        barrier(worker);
+        assertThat(worker.inbox.lost).isEmpty();
+
+        time.advance(Duration.ofMillis(DEFAULTS.keepAliveMillis() / 2));
+        await().until(() -> !worker.inbox.lost.isEmpty());
+        assertThat(worker.inbox.lost).containsExactly("quiet: it has been silent for 1500000 ms");
     }
 
     private static void open(Pool pool, SealedTicket ticket) {
@@ -61,15 +125,16 @@ final class LinkLifeTest {
 
     @Test
     void anIdleLinkOutlivesDiallingsAndSilencesTimeOuts() throws Exception {
-        try (Pool pool = new Pool(2, LinkLifeTest::impatient)) {
+        try (Pool pool = new Pool(2, id -> options(id, DEFAULTS.dialTimeoutMillis()), time)) {
             SealedTicket ticket = pool.ticket(1, 1);
             open(pool, ticket);
             await().until(() -> pool.worker(1).inbox.messages.size() == 1);
-            long begun = System.nanoTime();
-            long idle =
-                    TimeUnit.MILLISECONDS.toNanos(
-                            2L * (DIAL_MILLIS + KEEP_ALIVE_MILLIS + KEEP_ALIVE_TIMEOUT_MILLIS));
-            await().atMost(Duration.ofMinutes(1)).until(() -> System.nanoTime() - begun > idle);
+            for (int step = 0; step < 8; step++) {
+                time.advance(maxSilence.dividedBy(3));
+                for (int worker : new int[] {0, 1, 0}) {
+                    barrier(pool.worker(worker));
+                }
+            }
             sendOne(pool, ticket, 0);
             await().until(() -> pool.worker(1).inbox.messages.size() == 2);
             assertThat(pool.worker(0).inbox.lost).isEmpty();
@@ -78,14 +143,33 @@ final class LinkLifeTest {
     }
 
     @Test
+    void whoSendsAPrefaceButNoHelloIsHungUpOn() throws Exception {
+        try (Pool pool = new Pool(1, time);
+                RawLink silent = RawLink.dial(pool.worker(0).port());
+                RawLink late = RawLink.dial(pool.worker(0).port())) {
+            barrier(pool.worker(0));
+            time.advance(dialTimeout.minusMillis(1));
+            late.send(hello("late"));
+            assertThat(late.reply().hasWelcome()).isTrue();
+
+            time.advance(Duration.ofMillis(1));
+            assertThatThrownBy(silent::reply).isInstanceOf(EOFException.class);
+        }
+    }
+
+    /** This timeout is gRPC's, so it runs in real time. */
+    @Test
     void whoDialsAndSaysNothingOrHalfAPrefaceIsHungUpOn() throws Exception {
-        try (Pool pool = new Pool(1, LinkLifeTest::impatient)) {
-            for (int said : new int[] {0, 3, SocketLink.PREFACE.length}) {
+        try (Pool pool = new Pool(1, id -> options(id, 1), time)) {
+            for (int said : new int[] {0, 3}) {
                 try (Socket socket =
                         new Socket(InetAddress.getLoopbackAddress(), pool.worker(0).port())) {
-                    socket.setSoTimeout(20_000);
+                    socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
                     socket.getOutputStream().write(SocketLink.PREFACE, 0, said);
                     assertThat(onlySignsOfLife(socket.getInputStream().readAllBytes())).isTrue();
+                } catch (SocketException reset) {
+                    // Hanging up before the bytes are read resets the connection.
+                    assertThat(reset).hasMessageContaining("reset");
                 }
             }
         }
@@ -97,46 +181,50 @@ final class LinkLifeTest {
 
     @Test
     void aDiallerThatFallsSilentIsLost() throws Exception {
-        try (Pool pool = new Pool(1, LinkLifeTest::impatient);
+        try (Pool pool = new Pool(1, time);
                 RawLink link = RawLink.dial(pool.worker(0).port())) {
-            link.send(
-                    RingMessage.newBuilder()
-                            .setHello(
-                                    LinkHello.newBuilder()
-                                            .setProtocol(ProtocolVersions.ours())
-                                            .setWorkerId("quiet")
-                                            .addCodecs(HiddenCodecMessage.HIDDEN_CODEC_F32))
-                            .build());
+            link.send(hello("quiet"));
             assertThat(link.reply().hasWelcome()).isTrue();
-            RecordingInbox inbox = pool.worker(0).inbox;
-            await().until(() -> !inbox.lost.isEmpty());
-            assertThat(inbox.lost).containsExactly("quiet: it has been silent for 2000 ms");
+            assertLostAfterMaxSilence(pool.worker(0));
         }
     }
 
     @Test
     void aPeerThatWelcomesAndFallsSilentIsLost() throws Exception {
-        try (Pool pool = new Pool(1, LinkLifeTest::impatient);
-                ServerSocket quiet = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            String endpoint = "127.0.0.1:" + quiet.getLocalPort();
-            RouteStage stage = new RouteStage("quiet", endpoint, new Span(2, 4));
-            pool.worker(0).ring.links().send(stage, new StageMessage.Close(new SessionId(1, 1), 1));
+        try (Pool pool = new Pool(1, time);
+                ServerSocket quiet = listen()) {
+            Links links = pool.worker(0).ring.links();
+            links.send(quietStage(quiet), new StageMessage.Close(new SessionId(1, 1), 1));
             try (Socket accepted = quiet.accept()) {
-                accepted.setSoTimeout(20_000);
                 welcome(accepted);
-                RecordingInbox inbox = pool.worker(0).inbox;
-                await().until(() -> !inbox.lost.isEmpty());
-                assertThat(inbox.lost).containsExactly("quiet: it has been silent for 2000 ms");
+                await().until(() -> !links.backedUp(quietStage(quiet)));
+                assertLostAfterMaxSilence(pool.worker(0));
             }
         }
     }
 
     @Test
+    void aPeerThatSendsNoWelcomeIsLost() throws Exception {
+        try (Pool pool = new Pool(1, time);
+                ServerSocket quiet = listen()) {
+            Pool.Worker worker = pool.worker(0);
+            worker.ring
+                    .links()
+                    .send(quietStage(quiet), new StageMessage.Close(new SessionId(1, 1), 1));
+
+            time.advance(dialTimeout.minusMillis(1));
+            assertThat(worker.inbox.lost).isEmpty();
+            time.advance(Duration.ofMillis(1));
+            assertThat(worker.inbox.lost)
+                    .containsExactly("quiet: it did not answer within 500000 ms");
+        }
+    }
+
+    @Test
     void messagesWaitUntilThePeerHasWelcomedTheLink() throws Exception {
-        try (Pool pool = new Pool(1, id -> options(id, 60_000, 60_000, 60_000));
-                ServerSocket peer = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            String endpoint = "127.0.0.1:" + peer.getLocalPort();
-            RouteStage stage = new RouteStage("quiet", endpoint, new Span(2, 4));
+        try (Pool pool = new Pool(1);
+                ServerSocket peer = listen()) {
+            RouteStage stage = quietStage(peer);
             Links links = pool.worker(0).ring.links();
             assertThat(links.backedUp(stage)).isFalse();
             links.send(stage, new StageMessage.Close(new SessionId(1, 1), 1));
@@ -148,7 +236,32 @@ final class LinkLifeTest {
         }
     }
 
+    @Test
+    void closingWaitsForAKvCacheOnALinkThatIsStillBeingDialled() throws Exception {
+        try (Pool pool = new Pool(1, time);
+                ServerSocket peer = listen()) {
+            Pool.Worker leaver = pool.workers.removeFirst();
+            ByteBuffer cache = ByteBuffer.wrap(new byte[] {1, 2, 3});
+            leaver.ring
+                    .links()
+                    .send(
+                            quietStage(peer),
+                            new StageMessage.KvPart(
+                                    new SessionId(1, 1), 2, "w0", 1, 3, 0, new int[] {5}, cache));
+            Thread closing = Thread.ofPlatform().daemon().start(leaver::close);
+            await().until(() -> closing.getState() == Thread.State.TIMED_WAITING);
+
+            try (Socket accepted = peer.accept()) {
+                welcome(accepted);
+                DataInputStream in = new DataInputStream(accepted.getInputStream());
+                assertThat(RingMessage.parseFrom(in.readNBytes(in.readInt())).hasKvPart()).isTrue();
+            }
+            assertThat(closing.join(TestDefaults.HANG)).isTrue();
+        }
+    }
+
     private static void welcome(Socket socket) throws IOException {
+        socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
         DataInputStream in = new DataInputStream(socket.getInputStream());
         assertThat(in.readNBytes(SocketLink.PREFACE.length)).isEqualTo(SocketLink.PREFACE);
         RingMessage hello = RingMessage.parseFrom(in.readNBytes(in.readInt()));
@@ -159,7 +272,7 @@ final class LinkLifeTest {
                                 LinkWelcome.newBuilder()
                                         .setProtocol(ProtocolVersions.ours())
                                         .setWorkerId("quiet")
-                                        .setCodec(HiddenCodecMessage.HIDDEN_CODEC_F32))
+                                        .setCodec(HiddenCodecMessage.HIDDEN_CODEC_F16))
                         .build()
                         .toByteArray();
         DataOutputStream out = new DataOutputStream(socket.getOutputStream());
@@ -169,7 +282,7 @@ final class LinkLifeTest {
 
     @Test
     void anAttentiveStageReadsItselfUntilItRests() throws Exception {
-        try (Pool pool = new Pool(2)) {
+        try (Pool pool = new Pool(2, time)) {
             SealedTicket ticket = pool.ticket(1, 1);
             Pool.Worker reader = pool.worker(1);
             reader.inbox.attentive = true;
@@ -191,7 +304,7 @@ final class LinkLifeTest {
     void nothingIsLeftLyingHoweverOftenAStageRests() throws Exception {
         int all = 4_000;
         int window = 200; // fewer than the ticket allows
-        try (Pool pool = new Pool(2, id -> options(id, 5_000, 600_000, 600_000))) {
+        try (Pool pool = new Pool(2, time)) {
             SealedTicket ticket = pool.ticket(1, 1);
             Pool.Worker reader = pool.worker(1);
             open(pool, ticket);

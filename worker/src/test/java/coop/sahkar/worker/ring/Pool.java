@@ -1,14 +1,15 @@
 package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.HiddenCodec;
-import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.StageShape;
@@ -24,7 +25,6 @@ import java.security.NoSuchAlgorithmException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;
-import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 
 /** Workers on loopback that share one ticket key and hold two blocks each of one model. */
@@ -37,7 +37,8 @@ final class Pool implements AutoCloseable {
 
     final KeyPair keys;
     private final Function<String, Transport> transports;
-    final AtomicLong nowMillis = new AtomicLong(1_000_000);
+    private final Time time;
+    private final List<ReservedPort> ports = new ArrayList<>();
     final List<Worker> workers = new ArrayList<>();
     RelayPath relay =
             (to, _) -> {
@@ -70,25 +71,37 @@ final class Pool implements AutoCloseable {
     }
 
     Pool(int count) throws IOException, NoSuchAlgorithmException {
-        this(count, List.of(HiddenCodec.F32, HiddenCodec.F16));
+        this(count, TestDefaults.TIME);
     }
 
-    Pool(int count, List<HiddenCodec> codecs) throws IOException, NoSuchAlgorithmException {
-        this(count, id -> RingOptions.defaults(id).withCodecs(codecs));
+    Pool(int count, Time time) throws IOException, NoSuchAlgorithmException {
+        this(count, Pool::options, time);
     }
 
-    Pool(int count, Function<String, RingOptions> options)
+    Pool(int count, Function<String, RingOptions> options, Time time)
             throws IOException, NoSuchAlgorithmException {
-        this(count, options, _ -> Transport.OPEN);
+        this(count, options, _ -> Transport.OPEN, time);
     }
 
-    Pool(int count, Function<String, RingOptions> options, Function<String, Transport> transports)
+    Pool(
+            int count,
+            Function<String, RingOptions> options,
+            Function<String, Transport> transports,
+            Time time)
             throws IOException, NoSuchAlgorithmException {
         this.transports = transports;
+        this.time = time;
         keys = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
         for (int i = 0; i < count; i++) {
-            workers.add(start(options.apply("w" + i), i, count, 0, List.of()));
+            ports.add(new ReservedPort()); // a test may stop the worker and restart it there
+            workers.add(start(options.apply("w" + i), i, count, ports.getLast().port(), List.of()));
         }
+    }
+
+    /** The defaults, with the codecs that separate machines negotiate. */
+    static RingOptions options(String id) {
+        RingOptions defaults = RingOptions.defaults(id);
+        return defaults.withCodecs(defaults.remoteCodecs());
     }
 
     Worker start(RingOptions options, int index, int count, int port, List<BindableService> more)
@@ -99,7 +112,7 @@ final class Pool implements AutoCloseable {
                         id -> id.equals("k") ? keys.getPublic() : null,
                         relay,
                         transports.apply(options.workerId()),
-                        PoolClock.of(this::now));
+                        time);
         InetSocketAddress bind = new InetSocketAddress(InetAddress.getLoopbackAddress(), port);
         int bound = ring.listen(bind, more).port();
         Span span = new Span(2 * index, 2 * index + 2);
@@ -110,8 +123,8 @@ final class Pool implements AutoCloseable {
         return worker;
     }
 
-    long now() {
-        return nowMillis.get();
+    long ticketExpiry() {
+        return time.unixMillis() + TestDefaults.HANG.toMillis();
     }
 
     Worker worker(int index) {
@@ -130,7 +143,7 @@ final class Pool implements AutoCloseable {
                         stages,
                         "",
                         256,
-                        now() + 10_000,
+                        ticketExpiry(),
                         1);
         return Tickets.seal(ticket, "k", keys.getPrivate());
     }
@@ -170,5 +183,6 @@ final class Pool implements AutoCloseable {
     @Override
     public void close() {
         workers.forEach(Worker::close);
+        ports.forEach(ReservedPort::close);
     }
 }

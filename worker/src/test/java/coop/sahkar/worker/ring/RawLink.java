@@ -2,6 +2,7 @@ package coop.sahkar.worker.ring;
 
 import coop.sahkar.proto.v1.LinkReply;
 import coop.sahkar.proto.v1.RingMessage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.DataInputStream;
 import java.io.DataOutputStream;
 import java.io.EOFException;
@@ -12,7 +13,6 @@ import org.jspecify.annotations.Nullable;
 
 /** A link spoken byte by byte, by whoever wants to break its rules. */
 final class RawLink implements AutoCloseable {
-    private static final int PATIENCE_MILLIS = 300_000;
 
     private final Socket socket;
     private final DataInputStream in;
@@ -27,7 +27,7 @@ final class RawLink implements AutoCloseable {
     /** Connects and says the preface. */
     static RawLink dial(int port) throws IOException {
         Socket socket = new Socket(InetAddress.getLoopbackAddress(), port);
-        socket.setSoTimeout(PATIENCE_MILLIS);
+        socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
         socket.setTcpNoDelay(true);
         RawLink link = new RawLink(socket);
         link.out.write(SocketLink.PREFACE);

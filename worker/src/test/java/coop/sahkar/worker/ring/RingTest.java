@@ -10,15 +10,15 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.Beginning;
 import coop.sahkar.worker.engine.Keep;
 import coop.sahkar.worker.engine.Links;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.StageShape;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
-import java.nio.channels.SocketChannel;
+import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import org.junit.jupiter.api.Test;
@@ -60,7 +60,9 @@ final class RingTest {
             assertThat(opened.sampling()).isEqualTo(Pool.GREEDY);
             StageMessage.Frame frame =
                     tail.inbox.of(StageMessage.Frames.class).getFirst().frames().getFirst();
-            assertThat(frame.hidden()).isEqualTo(Pool.frame(ticket, 0, 3).hidden());
+            ByteBuffer f32 = ByteBuffer.allocate(3 * Pool.WIDTH * 4);
+            HiddenStates.decode(frame.hidden(), frame.codec(), f32);
+            assertThat(f32).isEqualTo(Pool.frame(ticket, 0, 3).hidden());
             assertThat(frame.tokens()).containsExactly(0, 1, 2);
             assertThat(frame.computedMicros()).isEqualTo(Pool.COMPUTED_MICROS);
             assertThat(frame.drafts()).isEqualTo(Math.min(frame.tokens().length - 1, 2));
@@ -113,8 +115,23 @@ final class RingTest {
     }
 
     @Test
+    void loopbackLinksCarryFullPrecisionByDefault() throws Exception {
+        try (Pool pool = new Pool(2, RingOptions::defaults, TestDefaults.TIME)) {
+            SealedTicket ticket = pool.ticket(1, 1);
+            Pool.Worker tail = pool.worker(1);
+            pool.worker(0).send(tail, new StageMessage.Open(ticket, 1, Pool.GREEDY));
+            pool.worker(0).send(tail, Pool.frames(Pool.frame(ticket, 0, 3)));
+            await().until(() -> tail.inbox.messages.size() == 2);
+            StageMessage.Frame frame =
+                    tail.inbox.of(StageMessage.Frames.class).getFirst().frames().getFirst();
+            assertThat(frame.codec()).isEqualTo(HiddenCodec.F32);
+            assertThat(frame.hidden()).isEqualTo(Pool.frame(ticket, 0, 3).hidden());
+        }
+    }
+
+    @Test
     void halfPrecisionLinksCarryHalfPrecision() throws Exception {
-        try (Pool pool = new Pool(2, List.of(HiddenCodec.F16, HiddenCodec.F32))) {
+        try (Pool pool = new Pool(2)) {
             SealedTicket ticket = pool.ticket(1, 1);
             Links links = pool.worker(0).ring.links();
             assertThat(links.codec(pool.worker(1).stage)).isEqualTo(HiddenCodec.F32);
@@ -181,25 +198,23 @@ final class RingTest {
 
     @Test
     void refusedConnectionIsToldAndNotDialledInAHotLoop() throws Exception {
-        // Bound, so that nobody else gets the port, and not listening, so that dials are refused.
-        try (Pool pool = new Pool(1);
-                SocketChannel bound =
-                        SocketChannel.open()
-                                .bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))) {
-            int port = bound.socket().getLocalPort();
+        try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+                Pool pool = new Pool(1, time);
+                ReservedPort refusing = new ReservedPort()) {
+            int port = refusing.port();
             RouteStage dead = new RouteStage("dead", "127.0.0.1:" + port, new Span(2, 4));
             Pool.Worker worker = pool.worker(0);
             var close = new StageMessage.Close(new SessionId(1, 1), 1);
             worker.ring.links().send(dead, close);
             await().until(() -> !worker.inbox.lost.isEmpty());
             assertThat(worker.inbox.lost.getFirst()).contains("dead: ").contains("refused");
-            // The pause grows with each failed dial, so that a send soon falls into one.
-            await().until(() -> {
-                worker.ring.links().send(dead, close);
-                return worker.inbox.lost.stream()
-                        .anyMatch(text -> text.contains("lost a moment ago"));
-            });
-            assertThat(worker.ring.counters().brokenLinks()).isLessThan(10);
+            time.advance(Duration.ofMillis(RingOptions.FIRST_BACKOFF_MILLIS - 1));
+            worker.ring.links().send(dead, close);
+            assertThat(worker.inbox.lost.getLast()).contains("lost a moment ago");
+            assertThat(worker.ring.counters().brokenLinks()).isEqualTo(1);
+
+            time.advance(Duration.ofMillis(1));
+            await().until(() -> worker.ring.counters().brokenLinks() == 2);
         }
     }
 
@@ -219,10 +234,8 @@ final class RingTest {
     @Test
     void onlyWhoWasSentSomethingIsMissed() throws Exception {
         try (Pool pool = new Pool(1);
-                SocketChannel bound =
-                        SocketChannel.open()
-                                .bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))) {
-            String endpoint = "127.0.0.1:" + bound.socket().getLocalPort();
+                ReservedPort refusing = new ReservedPort()) {
+            String endpoint = "127.0.0.1:" + refusing.port();
             RouteStage dead = new RouteStage("dead", endpoint, new Span(2, 4));
             Pool.Worker worker = pool.worker(0);
             worker.ring.dialAhead(dead.workerId(), endpoint);
@@ -248,7 +261,7 @@ final class RingTest {
             await().until(() -> head.inbox.lost.size() >= 2);
             assertThat(head.inbox.lost).allMatch(text -> text.startsWith("w1: "));
             int port = tail.port();
-            Pool.Worker back = pool.start(RingOptions.defaults("w1"), 1, 2, port, List.of());
+            Pool.Worker back = pool.start(Pool.options("w1"), 1, 2, port, List.of());
             pool.workers.set(1, back);
             SealedTicket second = pool.ticket(2, 1);
             await().until(() -> {
@@ -273,7 +286,7 @@ final class RingTest {
             int told = head.inbox.lost.size();
             head.send(tail, new StageMessage.Close(session, 1));
             await().until(() -> head.inbox.lost.size() > told);
-            Pool.Worker back = pool.start(RingOptions.defaults("w1"), 1, 2, tail.port(), List.of());
+            Pool.Worker back = pool.start(Pool.options("w1"), 1, 2, tail.port(), List.of());
             pool.workers.set(1, back);
             await().until(() -> back.ring.counters().received() == 1);
         }

@@ -108,7 +108,7 @@ class SeveralStagesTest {
     }
 
     private static SealedTicket ticket(Pool pool, int epoch, RouteStage... stages) {
-        long expires = pool.now() + 10_000;
+        long expires = pool.ticketExpiry();
         Ticket ticket = new Ticket(ID, epoch, Pool.MODEL, 6, List.of(stages), "", 256, expires, 1);
         return Tickets.seal(ticket, "k", pool.keys.getPrivate());
     }

@@ -2,10 +2,14 @@ package coop.sahkar.worker.store;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.net.InetAddress;
@@ -13,10 +17,14 @@ import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.Matcher;
@@ -27,11 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class PieceFetcherTest {
-    private static final FetchPolicy QUICK = new FetchPolicy(2, 1_000, 3, 1, 5, 50, 4);
-
-    /** Which leaves nobody for being slow, as all may be on a busy machine. */
-    private static final FetchPolicy CALM = new FetchPolicy(2, 300_000, 3, 1, 5, 300_000, 4);
-
+    private static final FetchPolicy QUICK = new FetchPolicy(2, 20_000, 3, 1, 5, 3_000, 4);
     private static final StoredKey KEY = StoredKey.keyValues(Pieces.MODEL);
     private static final Pattern RANGE = Pattern.compile("bytes=(\\d+)-(\\d+)");
 
@@ -43,6 +47,7 @@ class PieceFetcherTest {
     private final AtomicLong sentByWeb = new AtomicLong();
     private final CountDownLatch over = new CountDownLatch(1);
     private final ExecutorService webThreads = Executors.newVirtualThreadPerTaskExecutor();
+    private final Time time = new SleepSkippingTime();
     private HttpServer web;
 
     @BeforeEach
@@ -100,7 +105,7 @@ class PieceFetcherTest {
     private void stall(HttpExchange exchange) throws IOException {
         try (exchange) {
             begin(exchange, range(exchange)).flush();
-            waitUntilOver(30_000);
+            waitUntilOver(TestDefaults.HANG.toMillis());
         }
     }
 
@@ -111,11 +116,12 @@ class PieceFetcherTest {
             for (long at = range[0]; at < range[1] && !waitUntilOver(20); at++) {
                 body.write(file.bytes(), (int) at, 1);
                 body.flush();
+                time.park(time.stretch(QUICK.judgeAfterMillis()) / 4, TimeUnit.MILLISECONDS);
             }
         }
     }
 
-    private boolean waitUntilOver(int millis) throws IOException {
+    private boolean waitUntilOver(long millis) throws IOException {
         try {
             return over.await(millis, TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {
@@ -123,13 +129,14 @@ class PieceFetcherTest {
         }
     }
 
-    private void fetch(Source... sources) throws Exception {
-        fetch(CALM, List.of(sources));
+    private Source webSource(String path, Time clock) {
+        return Sources.open(List.of(url(path)), List.of(1L << 30), QUICK, Transport.OPEN, clock)
+                .getFirst();
     }
 
-    private void fetch(FetchPolicy policy, List<Source> sources) throws Exception {
-        TensorStore store = TensorStore.open(directory, 1L << 30);
-        try (PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, sources, policy);
+    private void fetch(Source... sources) throws Exception {
+        TensorStore store = TensorStore.open(directory, 1L << 30, time);
+        try (PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(sources), QUICK, time);
                 StoredFile stored =
                         store.obtain(
                                 KEY,
@@ -143,22 +150,13 @@ class PieceFetcherTest {
 
     @Test
     void fetchesByteRangesFromAWebServer() throws Exception {
-        fetch(
-                QUICK,
-                Sources.open(List.of(url("/good.gguf")), List.of(1L << 30), QUICK, Transport.OPEN));
+        fetch(webSource("/good.gguf", time));
         assertThat(sentByWeb).hasValue(file.layout().pieceBytes());
     }
 
     @Test
     void refusesAWebServerThatIgnoresRangesWithoutDownloadingTheFile() {
-        assertThatThrownBy(() ->
-                        fetch(
-                                QUICK,
-                                Sources.open(
-                                        List.of(url("/norange.gguf")),
-                                        List.of(1L << 30),
-                                        QUICK,
-                                        Transport.OPEN)))
+        assertThatThrownBy(() -> fetch(webSource("/norange.gguf", time)))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("ignores byte ranges")
                 .hasMessageContaining("/norange.gguf");
@@ -166,39 +164,34 @@ class PieceFetcherTest {
 
     @Test
     void namesTheStatusOfAWebServerThatHasNoSuchFile() {
-        assertThatThrownBy(() ->
-                        fetch(
-                                QUICK,
-                                Sources.open(
-                                        List.of(url("/none.gguf")),
-                                        List.of(1L << 30),
-                                        QUICK,
-                                        Transport.OPEN)))
+        assertThatThrownBy(() -> fetch(webSource("/none.gguf", time)))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("HTTP status 404");
     }
 
     @Test
     void movesOnFromASourceThatStalls() throws Exception {
-        fetch(
-                QUICK,
-                Sources.open(
-                        List.of(url("/stalls.gguf"), url("/good.gguf")),
-                        List.of(1L << 30),
-                        QUICK,
-                        Transport.OPEN));
+        try (ManualTime stallClock =
+                new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR)) {
+            Future<?> fetched =
+                    webThreads.submit(() -> {
+                        fetch(webSource("/stalls.gguf", stallClock), webSource("/good.gguf", time));
+                        return true;
+                    });
+            await().until(() -> {
+                stallClock.advance(Duration.ofMillis(stallClock.stretch(QUICK.stallMillis())));
+                return fetched.isDone();
+            });
+            fetched.get();
+        }
         assertThat(sentByWeb).hasValue(file.layout().pieceBytes());
     }
 
     @Test
     void movesOnFromASourceThatDrips() throws Exception {
         fetch(
-                QUICK,
-                Sources.open(
-                        List.of(url("/drips.gguf"), url("/good.gguf")),
-                        List.of(1L << 30),
-                        QUICK,
-                        Transport.OPEN));
+                webSource("/drips.gguf", TestDefaults.TIME),
+                webSource("/good.gguf", TestDefaults.TIME));
         assertThat(sentByWeb.get()).isGreaterThan(file.layout().pieceBytes() / 2);
     }
 
@@ -250,9 +243,30 @@ class PieceFetcherTest {
             queue.bytes(ByteBuffer.allocate(1));
         }
         assertThatThrownBy(() ->
-                        new Download(queue, () -> {}, 100)
+                        new Download(queue, () -> {}, 100, time)
                                 .pump(1000, _ -> true, new Cancellation()))
                 .isInstanceOf(SourceException.class)
                 .hasMessageContaining("more than it was asked for");
+    }
+
+    @Test
+    void aDownloadStallsAtItsDeadline() throws Exception {
+        try (ManualTime clock = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR)) {
+            ChunkQueue queue = new ChunkQueue();
+            Semaphore requests = new Semaphore(0);
+            Download download = new Download(queue, requests::release, 1_000, clock);
+            FutureTask<Boolean> pump =
+                    new FutureTask<>(() -> download.pump(2, _ -> true, new Cancellation()));
+            Thread reader = Thread.ofPlatform().daemon().start(pump);
+            await().until(() -> reader.getState() == Thread.State.TIMED_WAITING);
+
+            clock.advance(Duration.ofMillis(clock.stretch(1_000) - 1));
+            queue.bytes(ByteBuffer.allocate(1));
+            assertThat(requests.tryAcquire(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)).isTrue();
+            await().until(() -> reader.getState() == Thread.State.TIMED_WAITING);
+            clock.advance(Duration.ofMillis(clock.stretch(1_000)));
+            assertThatThrownBy(() -> pump.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                    .hasRootCauseMessage("it sent no byte for 100 seconds");
+        }
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.ListModelsReply;
@@ -42,22 +43,30 @@ import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class PublisherTest {
+    private static Path path;
+
     @TempDir Path directory;
 
     private final Map<String, PublishRequest> published = new ConcurrentHashMap<>();
     private final AtomicInteger refusals = new AtomicInteger();
-    private Path path;
+    private final Time time = new SleepSkippingTime();
+
     private Server coordinator;
+
+    @BeforeAll
+    static void writeModel(@TempDir Path shared) throws Exception {
+        path = shared.resolve("Random Model.gguf");
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(path, Progress.NONE);
+    }
 
     @BeforeEach
     void start() throws Exception {
-        path = directory.resolve("Random Model.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(path, Progress.NONE);
         coordinator =
                 NettyServerBuilder.forAddress(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
@@ -69,6 +78,10 @@ class PublisherTest {
     @AfterEach
     void stop() throws Exception {
         coordinator.shutdownNow().awaitTermination();
+    }
+
+    private PublishOptions options() {
+        return PublishOptions.local(coordinators()).withTime(time);
     }
 
     private List<String> coordinators() {
@@ -128,16 +141,15 @@ class PublisherTest {
     }
 
     private void fetchesEveryKindOfShard(Path named) throws Exception {
-        try (Publication publication =
-                        Publisher.publish(
-                                named, PublishOptions.local(coordinators()), Progress.NONE);
+        try (Publication publication = Publisher.publish(named, options(), Progress.NONE);
                 GgufFile original = GgufFile.open(named)) {
             assertThat(publication.modelId()).startsWith("random-model@");
             ModelManifest manifest =
-                    new PoolModels(coordinators(), Transport.OPEN).manifest(publication.modelId());
+                    new PoolModels(coordinators(), Transport.OPEN, time)
+                            .manifest(publication.modelId());
             int blocks = manifest.blockCount();
-            TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30);
-            ShardStore store = new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN);
+            TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);
+            ShardStore store = new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN, time);
             for (Span span :
                     List.of(
                             new Span(0, 2),
@@ -168,11 +180,11 @@ class PublisherTest {
     @Test
     void aWorkersShardServesAnotherWorkerWhenThePublisherHasGone() throws Exception {
         ModelManifest manifest;
-        TensorStore first = TensorStore.open(directory.resolve("first"), 1L << 30);
-        try (Publication publication =
-                Publisher.publish(path, PublishOptions.local(coordinators()), Progress.NONE)) {
+        TensorStore first = TensorStore.open(directory.resolve("first"), 1L << 30, time);
+        try (Publication publication = Publisher.publish(path, options(), Progress.NONE)) {
             manifest =
-                    new PoolModels(coordinators(), Transport.OPEN).manifest(publication.modelId());
+                    new PoolModels(coordinators(), Transport.OPEN, time)
+                            .manifest(publication.modelId());
             obtain(first, manifest, publication.sources()).close();
         }
         Server worker =
@@ -182,7 +194,7 @@ class PublisherTest {
                         .build()
                         .start();
         try {
-            TensorStore second = TensorStore.open(directory.resolve("second"), 1L << 30);
+            TensorStore second = TensorStore.open(directory.resolve("second"), 1L << 30, time);
             String source = "sahkar://127.0.0.1:" + worker.getPort();
             try (StoredFile one = obtain(first, manifest, List.of());
                     StoredFile other = obtain(second, manifest, List.of(source))) {
@@ -193,9 +205,9 @@ class PublisherTest {
         }
     }
 
-    private static StoredFile obtain(
-            TensorStore files, ModelManifest manifest, List<String> sources) throws Exception {
-        return new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN)
+    private StoredFile obtain(TensorStore files, ModelManifest manifest, List<String> sources)
+            throws Exception {
+        return new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN, time)
                 .obtain(
                         manifest,
                         new Span(0, 2),
@@ -206,8 +218,7 @@ class PublisherTest {
 
     @Test
     void theManifestSurvivesTheWire() throws Exception {
-        try (Publication publication =
-                Publisher.publish(path, PublishOptions.local(coordinators()), Progress.NONE)) {
+        try (Publication publication = Publisher.publish(path, options(), Progress.NONE)) {
             Manifest wire =
                     Objects.requireNonNull(published.get(publication.modelId())).getManifest();
             assertThat(ManifestCodec.encode(ManifestCodec.decode(wire))).isEqualTo(wire);
@@ -218,7 +229,7 @@ class PublisherTest {
     @Test
     void waitsForALeaderAndSaysWhenTheModelWasThereAlready() throws Exception {
         refusals.set(2);
-        PublishOptions options = PublishOptions.local(coordinators());
+        PublishOptions options = options();
         Publisher.publish(path, options, Progress.NONE).close();
         try (Publication again = Publisher.publish(path, options, Progress.NONE)) {
             assertThat(again.alreadyPublished()).isTrue();
@@ -229,9 +240,7 @@ class PublisherTest {
     void refusesWhatIsNoModel() throws Exception {
         Path text = directory.resolve("text.gguf");
         Files.writeString(text, "not a model at all, but long enough to hold a header");
-        assertThatThrownBy(() ->
-                        Publisher.publish(
-                                text, PublishOptions.local(coordinators()), Progress.NONE))
+        assertThatThrownBy(() -> Publisher.publish(text, options(), Progress.NONE))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("text.gguf");
         assertThat(published).isEmpty();
@@ -239,9 +248,7 @@ class PublisherTest {
 
     @Test
     void refusesABadSourceByName() {
-        PublishOptions options =
-                PublishOptions.local(coordinators())
-                        .withSources(List.of("ftp://example.org/x.gguf"), true);
+        PublishOptions options = options().withSources(List.of("ftp://example.org/x.gguf"), true);
         assertThatThrownBy(() -> Publisher.publish(path, options, Progress.NONE))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("ftp://example.org/x.gguf");
@@ -268,7 +275,7 @@ class PublisherTest {
     @Test
     void aChatTemplateThatCannotBeRenderedCostsTheChatOnly() throws Exception {
         Path broken = withTemplate();
-        PublishOptions options = PublishOptions.local(coordinators());
+        PublishOptions options = options();
         try (Publication publication = Publisher.publish(broken, options, Progress.NONE)) {
             assertThat(publication.chatProblem()).contains("chat template", "line 1");
         }
@@ -277,7 +284,7 @@ class PublisherTest {
 
     @Test
     void aModelWithoutATemplateSaysSoUnlessItIsGivenOne() throws Exception {
-        PublishOptions options = PublishOptions.local(coordinators());
+        PublishOptions options = options();
         try (Publication publication = Publisher.publish(path, options, Progress.NONE)) {
             assertThat(publication.chatProblem()).contains("has no chat template");
         }
@@ -285,8 +292,9 @@ class PublisherTest {
         try (Publication publication = Publisher.publish(path, given, Progress.NONE)) {
             assertThat(publication.chatProblem()).isEmpty();
             ModelManifest manifest =
-                    new PoolModels(coordinators(), Transport.OPEN).manifest(publication.modelId());
-            TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30);
+                    new PoolModels(coordinators(), Transport.OPEN, time)
+                            .manifest(publication.modelId());
+            TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);
             try (StoredFile head = obtain(files, manifest, publication.sources());
                     GgufFile shard = GgufFile.open(head.path())) {
                 assertThat(shard.metadata().text("tokenizer.chat_template"))
@@ -298,7 +306,7 @@ class PublisherTest {
 
     @Test
     void aModelThatIsPublishedAgainKeepsTheTemplateThatItWasGiven() throws Exception {
-        PublishOptions options = PublishOptions.local(coordinators());
+        PublishOptions options = options();
         PublishOptions given = options.withChatTemplate(GivenTemplate.read("zephyr"));
         Publisher.publish(path, given, Progress.NONE).close();
         try (Publication again = Publisher.publish(path, options, Progress.NONE)) {

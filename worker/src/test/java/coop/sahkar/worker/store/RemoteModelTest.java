@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
@@ -27,31 +29,37 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class RemoteModelTest {
+    @TempDir static Path models;
+    private static Path whole;
+
     @TempDir Path directory;
+    private final Time time = new SleepSkippingTime();
     private SmallHub hub;
-    private Path whole;
+
+    @BeforeAll
+    static void writeModels() throws Exception {
+        whole = Files.createDirectory(models.resolve("one")).resolve("tiny-Q8_0.gguf");
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(whole, Progress.NONE);
+        SplitFiles.write(
+                whole, Files.createDirectory(models.resolve("several")), "tiny-Q8_0", 3, true);
+    }
 
     @BeforeEach
     void start() throws Exception {
         hub = new SmallHub();
-        Path one = Files.createDirectory(directory.resolve("one"));
-        Path several = Files.createDirectory(directory.resolve("several"));
-        whole = one.resolve("tiny-Q8_0.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(whole, Progress.NONE);
-        SplitFiles.write(whole, several, "tiny-Q8_0", 3, true);
-        hub.add("user/one", one, "");
-        hub.add("user/several", several, "");
-        hub.add("user/gated", several, ",\"gated\":\"manual\"");
+        hub.add("user/one", models.resolve("one"), "");
+        hub.add("user/several", models.resolve("several"), "");
+        hub.add("user/gated", models.resolve("several"), ",\"gated\":\"manual\"");
     }
 
     @AfterEach
@@ -59,10 +67,10 @@ class RemoteModelTest {
         hub.close();
     }
 
-    private static RemoteModel open(String name, Map<String, String> environment) throws Exception {
-        Web web = Web.of(environment, Duration.ofSeconds(20));
-        HubModel found = new Hub(web).find(HubName.of(name, "").orElseThrow());
-        return RemoteModel.open(found, web);
+    private RemoteModel open(String name, Map<String, String> environment) throws Exception {
+        Web web = Web.of(environment, TestDefaults.HANG);
+        HubModel found = new Hub(web, time).find(HubName.of(name, "").orElseThrow());
+        return RemoteModel.open(found, web, time);
     }
 
     private static ModelManifest manifest(ModelOrigin origin) throws Exception {
@@ -82,8 +90,7 @@ class RemoteModelTest {
                 RemoteModel several = open("user/several", hub.environment())) {
             assertThat(manifest(one)).isEqualTo(manifest(whole));
             assertThat(manifest(several))
-                    .isEqualTo(
-                            manifest(directory.resolve("several/tiny-Q8_0-00002-of-00003.gguf")));
+                    .isEqualTo(manifest(models.resolve("several/tiny-Q8_0-00002-of-00003.gguf")));
         }
     }
 
@@ -115,8 +122,7 @@ class RemoteModelTest {
             sources.addAll(several.addresses());
         }
         hub.uses = 3;
-        ModelManifest manifest =
-                manifest(directory.resolve("several/tiny-Q8_0-00001-of-00003.gguf"));
+        ModelManifest manifest = manifest(models.resolve("several/tiny-Q8_0-00001-of-00003.gguf"));
         sameAs(sources, manifest);
     }
 
@@ -148,10 +154,10 @@ class RemoteModelTest {
     }
 
     private void sameAs(List<String> sources, ModelManifest manifest) throws Exception {
-        TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30);
-        ShardStore store = new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN);
+        TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);
+        ShardStore store = new ShardStore(files, FetchPolicy.DEFAULT, Transport.OPEN, time);
         try (GgufFile original =
-                GgufFile.open(directory.resolve("several/tiny-Q8_0-00001-of-00003.gguf"))) {
+                GgufFile.open(models.resolve("several/tiny-Q8_0-00001-of-00003.gguf"))) {
             for (Span span : List.of(new Span(0, 2), new Span(2, manifest.blockCount()))) {
                 Path expected = directory.resolve("expected.gguf");
                 ShardAssembler.assemble(

@@ -5,10 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.FetchChunk;
 import coop.sahkar.proto.v1.FetchRequest;
 import coop.sahkar.proto.v1.TensorsGrpc;
+import coop.sahkar.worker.ring.ReservedPort;
 import io.grpc.Context;
 import io.grpc.ManagedChannel;
 import io.grpc.Server;
@@ -39,8 +41,10 @@ class TensorServiceTest {
     @TempDir Path directory;
 
     private final Pieces.File file = Pieces.file(5, 3_000_000, 10);
+    private final Time time = new SleepSkippingTime();
     private Path path;
     private PublishedFile published;
+    private final ReservedPort refusing = new ReservedPort();
     private Server server;
     private ManagedChannel channel;
 
@@ -69,6 +73,7 @@ class TensorServiceTest {
         channel.shutdownNow();
         server.shutdownNow().awaitTermination();
         published.close();
+        refusing.close();
     }
 
     /** A tensor that is never all sent. */
@@ -174,9 +179,9 @@ class TensorServiceTest {
 
     @Test
     void feedsAWorkersStore() throws Exception {
-        FetchPolicy policy = new FetchPolicy(2, 2000, 3, 1, 5, 50, 4);
+
         String address = "sahkar://127.0.0.1:" + server.getPort();
-        TensorStore store = TensorStore.open(directory.resolve("store"), 1L << 30);
+        TensorStore store = TensorStore.open(directory.resolve("store"), 1L << 30, time);
         StoredKey key = StoredKey.keyValues(Pieces.MODEL);
         try (PieceFetcher fetcher =
                         new PieceFetcher(
@@ -184,9 +189,11 @@ class TensorServiceTest {
                                 Sources.open(
                                         List.of(address),
                                         List.of(1L << 30),
-                                        policy,
-                                        Transport.OPEN),
-                                policy);
+                                        FetchPolicy.DEFAULT,
+                                        Transport.OPEN,
+                                        time),
+                                FetchPolicy.DEFAULT,
+                                time);
                 StoredFile stored =
                         store.obtain(
                                 key,
@@ -200,15 +207,20 @@ class TensorServiceTest {
 
     @Test
     void namesANodeThatCannotBeReached() throws Exception {
-        String address = "sahkar://127.0.0.1:" + server.getPort();
-        server.shutdownNow().awaitTermination();
-        FetchPolicy policy = new FetchPolicy(2, 2000, 2, 1, 5, 50, 4);
-        TensorStore store = TensorStore.open(directory.resolve("store"), 1L << 30);
+        String address = "sahkar://127.0.0.1:" + refusing.port();
+
+        TensorStore store = TensorStore.open(directory.resolve("store"), 1L << 30, time);
         try (PieceFetcher fetcher =
                 new PieceFetcher(
                         Pieces.MODEL,
-                        Sources.open(List.of(address), List.of(1L << 30), policy, Transport.OPEN),
-                        policy)) {
+                        Sources.open(
+                                List.of(address),
+                                List.of(1L << 30),
+                                FetchPolicy.DEFAULT,
+                                Transport.OPEN,
+                                time),
+                        FetchPolicy.DEFAULT,
+                        time)) {
             assertThatThrownBy(() ->
                             store.obtain(
                                     StoredKey.keyValues(Pieces.MODEL),

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
@@ -18,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class TensorStoreTest {
-    private static final FetchPolicy QUICK = new FetchPolicy(3, 500, 3, 1, 5, 50, 4);
+    private static final FetchPolicy QUICK = new FetchPolicy(3, 20_000, 3, 1, 5, 3000, 4);
     private static final StoredKey KEY = StoredKey.shard(Pieces.MODEL, new Span(0, 2));
     private static final long AMPLE = 1L << 30;
 
@@ -34,7 +35,8 @@ class TensorStoreTest {
     private static StoredFile obtain(
             TensorStore store, StoredKey key, ShardLayout layout, Source... sources)
             throws Exception {
-        PieceFetcher fetcher = new PieceFetcher(key.modelId(), List.of(sources), QUICK);
+        PieceFetcher fetcher =
+                new PieceFetcher(key.modelId(), List.of(sources), QUICK, TestDefaults.TIME);
         return store.obtain(key, layout, fetcher, FetchProgress.SILENT, new Cancellation());
     }
 
@@ -50,7 +52,7 @@ class TensorStoreTest {
 
     @Test
     void assemblesTheFileFromItsPiecesAtTheirPlaces() throws Exception {
-        TensorStore store = TensorStore.open(directory, AMPLE);
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         try (StoredFile stored = obtain(store)) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
@@ -63,9 +65,10 @@ class TensorStoreTest {
         Cancellation cancellation = new Cancellation();
         source.tripAt = wanted() / 2;
         source.onTrip = cancellation::cancel;
-        PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(source), QUICK);
+        PieceFetcher fetcher =
+                new PieceFetcher(Pieces.MODEL, List.of(source), QUICK, TestDefaults.TIME);
         assertThatThrownBy(() ->
-                        TensorStore.open(directory, AMPLE)
+                        TensorStore.open(directory, AMPLE, TestDefaults.TIME)
                                 .obtain(
                                         KEY,
                                         file.layout(),
@@ -76,7 +79,7 @@ class TensorStoreTest {
         assertThat(stored()).noneMatch(name -> name.endsWith(".gguf"));
         source.tripAt = Long.MAX_VALUE;
 
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
         assertThat(source.given.get()).isEqualTo(wanted());
@@ -87,9 +90,10 @@ class TensorStoreTest {
         source.tripAt = wanted() / 2;
         Cancellation cancellation = new Cancellation();
         source.onTrip = cancellation::cancel;
-        PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(source), QUICK);
+        PieceFetcher fetcher =
+                new PieceFetcher(Pieces.MODEL, List.of(source), QUICK, TestDefaults.TIME);
         assertThatThrownBy(() ->
-                        TensorStore.open(directory, AMPLE)
+                        TensorStore.open(directory, AMPLE, TestDefaults.TIME)
                                 .obtain(
                                         KEY,
                                         file.layout(),
@@ -106,7 +110,7 @@ class TensorStoreTest {
             }
         }
 
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
         assertThat(source.given.get()).isGreaterThan(wanted());
@@ -114,9 +118,9 @@ class TensorStoreTest {
 
     @Test
     void takesACompleteFileAsItIsAfterARestart() throws Exception {
-        obtain(TensorStore.open(directory, AMPLE)).close();
+        obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
         source.given.set(0);
-        TensorStore again = TensorStore.open(directory, AMPLE);
+        TensorStore again = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         assertThat(again.shards()).containsExactly(new ShardKey(Pieces.MODEL, new Span(0, 2)));
         assertThat(again.find(Pieces.MODEL, "t0")).as("others can have it at once").isPresent();
         obtain(again).close();
@@ -126,10 +130,10 @@ class TensorStoreTest {
 
     @Test
     void reportsProgressWhileItChecksWhatItHasAfterARestart() throws Exception {
-        obtain(TensorStore.open(directory, AMPLE)).close();
+        obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
         List<Long> seen = new ArrayList<>();
-        PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(), QUICK);
-        TensorStore.open(directory, AMPLE)
+        PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(), QUICK, TestDefaults.TIME);
+        TensorStore.open(directory, AMPLE, TestDefaults.TIME)
                 .obtain(
                         KEY,
                         file.layout(),
@@ -146,11 +150,11 @@ class TensorStoreTest {
     @Test
     void offersNothingOfAFileThatIsNotComplete() throws Exception {
         Path path;
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             path = stored.path();
         }
         Files.move(path, path.resolveSibling(path.getFileName() + ".partial"));
-        TensorStore again = TensorStore.open(directory, AMPLE);
+        TensorStore again = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         assertThat(again.shards()).isEmpty();
         assertThat(again.find(Pieces.MODEL, "t0")).isEmpty();
     }
@@ -158,13 +162,13 @@ class TensorStoreTest {
     @Test
     void fetchesADamagedTensorAgainAndOnlyThatOne() throws Exception {
         Path path;
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             path = stored.path();
         }
         ShardLayout.Placed damaged = file.layout().pieces().get(2);
         damage(path, damaged.position() + 10);
         source.given.set(0);
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
         assertThat(source.given).hasValue(damaged.piece().bytes());
@@ -173,7 +177,7 @@ class TensorStoreTest {
     @Test
     void repairsADamagedHeaderAndATruncatedFileWithoutFetching() throws Exception {
         Path path;
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             path = stored.path();
         }
         damage(path, 5);
@@ -181,7 +185,7 @@ class TensorStoreTest {
             access.setLength(access.length() - 50);
         }
         source.given.set(0);
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(Files.readAllBytes(stored.path())).isEqualTo(file.assembled(file.layout()));
         }
         assertThat(source.given).hasValue(0);
@@ -198,10 +202,10 @@ class TensorStoreTest {
 
     @Test
     void startsAnewWhenTheLayoutHasChanged() throws Exception {
-        obtain(TensorStore.open(directory, AMPLE)).close();
+        obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME)).close();
         Pieces.File other = Pieces.file(2, 500, 700);
         FakeSource otherSource = new FakeSource("other", other.bytes());
-        TensorStore store = TensorStore.open(directory, AMPLE);
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         try (StoredFile stored = obtain(store, KEY, other.layout(), otherSource)) {
             assertThat(Files.readAllBytes(stored.path()))
                     .isEqualTo(other.assembled(other.layout()));
@@ -211,7 +215,7 @@ class TensorStoreTest {
     @Test
     void evictsTheLeastRecentlyUsedButNeverOneInUse() throws Exception {
         long one = file.layout().fileBytes();
-        TensorStore store = TensorStore.open(directory, 2 * one + 10);
+        TensorStore store = TensorStore.open(directory, 2 * one + 10, TestDefaults.TIME);
         StoredKey second = StoredKey.shard(Pieces.MODEL, new Span(2, 4));
         StoredKey third = StoredKey.shard(Pieces.MODEL, new Span(4, 6));
         StoredFile held = obtain(store);
@@ -231,7 +235,7 @@ class TensorStoreTest {
     @Test
     void neverThrowsAwayWhatNobodyElseHas() throws Exception {
         long one = file.layout().fileBytes();
-        TensorStore store = TensorStore.open(directory, one + 10);
+        TensorStore store = TensorStore.open(directory, one + 10, TestDefaults.TIME);
         StoredFile last = obtain(store);
         last.close();
         Span span = KEY.shard().orElseThrow().span();
@@ -248,14 +252,15 @@ class TensorStoreTest {
     @Test
     void tellsOfItsRoomRoughlyAndNeverOfMoreThanThereIs() throws Exception {
         long lent = 1_000_000;
-        assertThat(TensorStore.open(directory, lent).roomBytes()).isBetween(lent - lent / 8, lent);
-        assertThat(TensorStore.open(directory, 1).roomBytes()).isPositive();
+        assertThat(TensorStore.open(directory, lent, TestDefaults.TIME).roomBytes())
+                .isBetween(lent - lent / 8, lent);
+        assertThat(TensorStore.open(directory, 1, TestDefaults.TIME).roomBytes()).isPositive();
     }
 
     @Test
     void saysSoWhenTheStoreHasNoRoomAndLeavesWhatIsInUse() throws Exception {
         long one = file.layout().fileBytes();
-        TensorStore store = TensorStore.open(directory, one + 10);
+        TensorStore store = TensorStore.open(directory, one + 10, TestDefaults.TIME);
         try (StoredFile held = obtain(store)) {
             StoredKey second = StoredKey.shard(Pieces.MODEL, new Span(2, 4));
             assertThatThrownBy(() -> obtain(store, second, file.layout(), source))
@@ -269,20 +274,24 @@ class TensorStoreTest {
     @Test
     void saysSoWhenTheDiskIsFullAndGivesItsSpaceBack() throws Exception {
         TensorStore store =
-                TensorStore.open(directory, AMPLE, path -> new FullDisk(path, wanted() / 2));
+                TensorStore.open(
+                        directory,
+                        AMPLE,
+                        path -> new FullDisk(path, wanted() / 2),
+                        TestDefaults.TIME);
         assertThatThrownBy(() -> obtain(store))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("is full")
                 .hasMessageContaining("Free some space");
         assertThat(stored()).isEmpty();
-        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE))) {
+        try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             assertThat(stored.path()).exists();
         }
     }
 
     @Test
     void servesEveryCallerOfOneShardFromOneFetch() throws Exception {
-        TensorStore store = TensorStore.open(directory, AMPLE);
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         List<Future<StoredFile>> callers = new ArrayList<>();
         try (ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
             for (int i = 0; i < 8; i++) {
@@ -297,7 +306,7 @@ class TensorStoreTest {
 
     @Test
     void takesWhatANeighbouringShardHasFromTheDisk() throws Exception {
-        TensorStore store = TensorStore.open(directory, AMPLE);
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         obtain(store).close();
         source.given.set(0);
         StoredKey wider = StoredKey.shard(Pieces.MODEL, new Span(0, 3));
@@ -310,9 +319,10 @@ class TensorStoreTest {
 
     @Test
     void reportsProgressUpToTheWhole() throws Exception {
-        TensorStore store = TensorStore.open(directory, AMPLE);
+        TensorStore store = TensorStore.open(directory, AMPLE, TestDefaults.TIME);
         List<Long> seen = java.util.Collections.synchronizedList(new ArrayList<>());
-        PieceFetcher fetcher = new PieceFetcher(Pieces.MODEL, List.of(source), QUICK);
+        PieceFetcher fetcher =
+                new PieceFetcher(Pieces.MODEL, List.of(source), QUICK, TestDefaults.TIME);
         store.obtain(
                         KEY,
                         file.layout(),

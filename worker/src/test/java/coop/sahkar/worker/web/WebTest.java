@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.sun.net.httpserver.HttpServer;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.InetAddress;
@@ -19,12 +20,12 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class WebTest {
-    private static final Duration TIME = Duration.ofSeconds(20);
 
     @ParameterizedTest
     @CsvSource({
@@ -78,7 +79,8 @@ class WebTest {
 
     @Test
     void aProxyThatCannotBeUsedIsNamedAtOnceWithoutItsPassword() {
-        assertThatThrownBy(() -> Web.of(Map.of("ALL_PROXY", "socks5://me:secret@a:1"), TIME))
+        assertThatThrownBy(() ->
+                        Web.of(Map.of("ALL_PROXY", "socks5://me:secret@a:1"), TestDefaults.HANG))
                 .hasMessageContaining("it should read http://HOST:PORT")
                 .hasMessageNotContaining("secret");
     }
@@ -108,7 +110,7 @@ class WebTest {
                         "http://hub.invalid",
                         "HF_TOKEN",
                         "token");
-        try (Web web = Web.of(environment, TIME)) {
+        try (Web web = Web.of(environment, TestDefaults.HANG)) {
             HttpResponse<String> answer =
                     web.client()
                             .send(
@@ -132,13 +134,13 @@ class WebTest {
                             "https://hub.invalid",
                             "HF_TOKEN",
                             "token");
-            try (Web web = Web.of(environment, TIME)) {
+            try (Web web = Web.of(environment, TestDefaults.HANG)) {
                 var _ =
                         web.client()
                                 .sendAsync(
                                         web.request(URI.create("https://hub.invalid/a")).build(),
                                         HttpResponse.BodyHandlers.discarding());
-                assertThat(heard.get())
+                assertThat(heard.get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
                         .startsWith("CONNECT hub.invalid:443")
                         .contains("Basic bWU6cGFzcw==")
                         .doesNotContain("token");
