@@ -1,11 +1,10 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -20,10 +19,8 @@ public final class BackupLoop implements AutoCloseable {
     private final Backups backups;
     private final String command;
     private final Supplier<byte[]> content;
-    private final LongSupplier unixMillis;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-backup").factory());
+    private final Time time;
+    private final ScheduledExecutorService thread;
     private String lastFault = "";
 
     /**
@@ -31,12 +28,12 @@ public final class BackupLoop implements AutoCloseable {
      *     empty for none
      * @param content what the coordinators share, as a file
      */
-    public BackupLoop(
-            Backups backups, String command, Supplier<byte[]> content, LongSupplier unixMillis) {
+    public BackupLoop(Backups backups, String command, Supplier<byte[]> content, Time time) {
         this.backups = backups;
         this.command = command;
         this.content = content;
-        this.unixMillis = unixMillis;
+        this.time = time;
+        this.thread = time.newScheduler("sahkar-backup");
     }
 
     /** Begins; the first look is after a minute, when there is something to keep. */
@@ -49,7 +46,7 @@ public final class BackupLoop implements AutoCloseable {
     void look() {
         String fault = "";
         try {
-            long now = unixMillis.getAsLong();
+            long now = time.unixMillis();
             if (backups.due(now)) {
                 Path file = backups.keep(content.get(), now);
                 LOG.info("a backup is in {}", file);

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.raft.RatisLog;
 import coop.sahkar.coordinator.usage.LedgerDesk;
 import coop.sahkar.coordinator.usage.UsageBook;
 import coop.sahkar.coordinator.usage.UsageLoop;
+import coop.sahkar.proto.time.Time;
 import java.util.function.LongSupplier;
 
 /**
@@ -18,11 +19,12 @@ record Books(LedgerDesk desk, UsageLoop loop, LedgerService service) {
     /**
      * @param run drawn at each start
      */
-    static Books of(String coordinator, RatisLog log, long run, LongSupplier unixMillis) {
+    static Books of(
+            String coordinator, RatisLog log, long run, LongSupplier unixMillis, Time time) {
         UsageBook book = new UsageBook(coordinator, run);
         return new Books(
                 new LedgerDesk(log, book),
-                new UsageLoop(coordinator, log, book, unixMillis),
+                new UsageLoop(coordinator, log, book, unixMillis, time),
                 new LedgerService(log));
     }
 }

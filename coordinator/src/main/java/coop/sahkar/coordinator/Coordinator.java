@@ -60,7 +60,6 @@ import java.security.SecureRandom;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
@@ -119,41 +118,31 @@ public final class Coordinator implements AutoCloseable {
             SecureRandom random,
             Time time) {
         this.time = time;
-        LongSupplier monotonicMillis = () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime());
-        PoolClock clock = PoolClock.system();
+        PoolClock clock = PoolClock.from(time);
         LongSupplier unixMillis = clock::earliestUnixMillis;
-        LeaseTable leases = new LeaseTable(monotonicMillis.getAsLong());
-        this.attendance = new Attendance(log, leases, monotonicMillis);
+        LeaseTable leases = new LeaseTable(time.monotonicMillis(), time.timeoutFactor());
+        this.attendance = new Attendance(log, leases, time::monotonicMillis);
         LatencyTable latencies = new LatencyTable();
         RecentLosses losses = new RecentLosses();
         this.id = options.id();
         this.directory = directory;
         this.identity = identity;
         this.log = log;
-        this.placement = new PlacementLoop(log, attendance, new SourceWatch(log));
-        Function<String, String> shortfalls = placement::shortfall;
+        this.placement = new PlacementLoop(log, attendance, new SourceWatch(log, time), time);
         this.routes =
                 desk(log, attendance, latencies, losses, placement::reason, signer, random, clock);
         RelayTokens tokens = new RelayTokens(Secret.draw(random));
-        this.relay = relay(options, leases, log);
+        this.relay = relay(options, leases, log, time);
         this.relayService = new RelayService(relay, tokens, attendance, log, unixMillis);
         this.tickets = new KnownTickets(log, unixMillis);
         this.seal = signer;
-        this.repairLog = new RepairLog(monotonicMillis);
-        this.repairs =
-                new PoolRepairs(
-                        log,
-                        attendance,
-                        latencies,
-                        losses,
-                        shortfalls,
-                        signer,
-                        clock::latestUnixMillis);
+        this.repairLog = new RepairLog(time::monotonicMillis);
+        this.repairs = repairs(log, latencies, losses, signer, clock);
         this.repairing = new RoutesService(tickets, repairs, repairLog);
-        this.audits = new AuditLoop(log, attendance, unixMillis);
+        this.audits = new AuditLoop(log, attendance, unixMillis, time);
         this.look = look(log, attendance, latencies, repairLog, placement::reason, relay);
         this.gateways = new Gateways(id, options.advertised(), log);
-        this.members = new MembersService(identity, log, gateways, unixMillis, random);
+        this.members = new MembersService(identity, log, gateways, unixMillis, random, time);
         this.workers =
                 new WorkerDoor(
                         id,
@@ -164,19 +153,23 @@ public final class Coordinator implements AutoCloseable {
                         unixMillis,
                         tokens,
                         identity.transport(),
-                        model -> shortfalls.apply(model).isEmpty());
+                        model -> placement.shortfall(model).isEmpty(),
+                        time);
         this.models = new ModelsService(log, look, unixMillis);
-        this.withdrawals = new WithdrawalLoop(log, attendance, unixMillis);
-        this.votes = new VoteLoop(log, unixMillis);
+        this.withdrawals = new WithdrawalLoop(log, attendance, unixMillis, time);
+        this.votes = new VoteLoop(log, unixMillis, time);
         this.cluster = new ClusterService(id, log, leases::attached);
-        this.lead = new LeadWatch(id, log, identity.transport(), leases::attached);
+        this.lead = new LeadWatch(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
         this.watch =
                 new ClusterWatch(
-                        id, log, alone -> StartSteps.remember(directory.path(), raft(log), alone));
-        this.limits = limits(log, signer, identity.transport(), gateways, unixMillis);
+                        id,
+                        log,
+                        alone -> StartSteps.remember(directory.path(), raft(log), alone),
+                        time);
+        this.limits = limits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.gate = limits.gate(hostKeyHash, random);
-        this.books = Books.of(id, log, random.nextLong(), unixMillis);
+        this.books = Books.of(id, log, random.nextLong(), unixMillis, time);
     }
 
     private static PoolDesk desk(
@@ -197,6 +190,22 @@ public final class Coordinator implements AutoCloseable {
                 signer,
                 () -> new SessionId(random.nextLong(), random.nextLong()),
                 clock);
+    }
+
+    private PoolRepairs repairs(
+            PoolView pool,
+            LatencyTable latencies,
+            RecentLosses losses,
+            TicketSigner signer,
+            PoolClock clock) {
+        return new PoolRepairs(
+                pool,
+                attendance,
+                latencies,
+                losses,
+                placement::shortfall,
+                signer,
+                clock::latestUnixMillis);
     }
 
     private PoolLook look(
@@ -224,22 +233,24 @@ public final class Coordinator implements AutoCloseable {
             TicketSigner signer,
             Transport transport,
             Supplier<List<String>> gateways,
-            LongSupplier unixMillis) {
+            LongSupplier unixMillis,
+            Time time) {
         return new LimitsDesk(
                 log,
                 signer,
                 transport,
                 () -> gateways.get().stream().skip(1).toList(),
-                () -> TimeUnit.NANOSECONDS.toMillis(System.nanoTime()),
-                unixMillis);
+                unixMillis,
+                time);
     }
 
-    private static RelayDesk relay(CoordinatorOptions options, LeaseTable leases, RatisLog log) {
+    private static RelayDesk relay(
+            CoordinatorOptions options, LeaseTable leases, RatisLog log, Time time) {
         return new RelayDesk(
                 options.advertised().stream().findFirst().orElse(""),
                 leases,
                 () -> log.state().policy().relayBytesPerSecond(),
-                System::nanoTime);
+                time);
     }
 
     private String raft(RatisLog its) {
@@ -259,13 +270,12 @@ public final class Coordinator implements AutoCloseable {
         SecureRandom random = new SecureRandom();
         RaftPlace.checkId(options.id());
         CoordinatorIdentity identity =
-                CoordinatorIdentity.read(
-                        options.dataDirectory(), options.id(), System::currentTimeMillis);
+                CoordinatorIdentity.read(options.dataDirectory(), options.id(), time);
         DataDirectory directory =
                 DataDirectory.open(
                         options.dataDirectory(),
                         options.id(),
-                        () -> StartSteps.newcomer(options, identity.transport()));
+                        () -> StartSteps.newcomer(options, identity.transport(), time));
         RatisLog log = null;
         try {
             TicketSigner signer = TicketSigner.open(directory.ticketKey());
@@ -275,9 +285,10 @@ public final class Coordinator implements AutoCloseable {
                             place,
                             directory.log(),
                             () -> new CommandId(random.nextLong(), random.nextLong()),
-                            identity.transport());
-            StartSteps.join(options, identity.transport(), directory, place, log);
-            StartSteps.catchUp(options, identity.transport(), directory, log);
+                            identity.transport(),
+                            time);
+            StartSteps.join(options, identity.transport(), directory, place, log, time);
+            StartSteps.catchUp(options, identity.transport(), directory, log, time);
             identity.attach(log);
             StartSteps.announce(log, signer.publicKey(), options.policy());
             Coordinator coordinator =
@@ -378,7 +389,7 @@ public final class Coordinator implements AutoCloseable {
         return List.of(
                 workers,
                 models,
-                new PoolService(look),
+                new PoolService(look, time),
                 relayService,
                 repairing,
                 limits.service(),

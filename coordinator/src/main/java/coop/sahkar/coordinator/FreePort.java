@@ -2,8 +2,12 @@ package coop.sahkar.coordinator;
 
 import java.io.IOException;
 import java.net.BindException;
+import java.net.DatagramSocket;
 import java.net.InetAddress;
-import java.net.ServerSocket;
+import java.net.InetSocketAddress;
+import java.net.Socket;
+import java.util.ArrayDeque;
+import java.util.Deque;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -20,6 +24,14 @@ public final class FreePort {
     private static final AtomicInteger NEXT =
             new AtomicInteger(ThreadLocalRandom.current().nextInt(COUNT));
 
+    private static final int MAX_RESERVATIONS = 256;
+
+    /**
+     * UDP sockets on the ports picked last, never read. They keep this class in other processes
+     * from picking a port that is not listening yet. Guarded by the class.
+     */
+    private static final Deque<DatagramSocket> RESERVATIONS = new ArrayDeque<>();
+
     private FreePort() {}
 
     /** Picks one at which nobody listens on loopback. */
@@ -31,12 +43,25 @@ public final class FreePort {
     public static int pick(String host) throws IOException {
         for (int i = 0; i < MOST_TRIES; i++) {
             int port = FIRST + Math.floorMod(NEXT.getAndIncrement(), COUNT);
-            try (ServerSocket _ = new ServerSocket(port, 1, InetAddress.getByName(host))) {
+            try {
+                reserve(new InetSocketAddress(InetAddress.getByName(host), port));
                 return port;
             } catch (BindException taken) {
                 // The next one will do.
             }
         }
         throw new IOException("no port is free at " + host);
+    }
+
+    private static synchronized void reserve(InetSocketAddress address) throws IOException {
+        // The probe must not listen: a process forked meanwhile would briefly keep the port taken.
+        try (Socket probe = new Socket()) {
+            probe.setReuseAddress(true);
+            probe.bind(address);
+        }
+        RESERVATIONS.add(new DatagramSocket(address));
+        if (RESERVATIONS.size() > MAX_RESERVATIONS) {
+            RESERVATIONS.remove().close();
+        }
     }
 }

@@ -9,6 +9,7 @@ import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.LogBrokenException;
 import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -37,14 +38,14 @@ public final class Restore {
      * @param backup the file that was made of the old pool
      * @throws CoordinatorException in a sentence, when it cannot
      */
-    public static void into(Path target, String id, byte[] backup) {
+    public static void into(Path target, String id, byte[] backup, Time time) {
         RaftPlace.checkId(id);
         Path making = target.resolveSibling(target.getFileName() + ".restoring");
         try {
             PoolState state = alone(PoolBackup.read(backup));
             refuseUsed(target);
             delete(making);
-            makeOrNothing(making, id, state);
+            makeOrNothing(making, id, state, time);
             Files.deleteIfExists(target);
             Files.move(making, target, StandardCopyOption.ATOMIC_MOVE);
         } catch (IOException e) {
@@ -97,9 +98,10 @@ public final class Restore {
     }
 
     /** On a full disk what was begun is not left lying. */
-    private static void makeOrNothing(Path making, String id, PoolState state) throws IOException {
+    private static void makeOrNothing(Path making, String id, PoolState state, Time time)
+            throws IOException {
         try {
-            make(making, id, state);
+            make(making, id, state, time);
         } catch (IOException | CoordinatorException | LogUnavailableException e) {
             try {
                 delete(making);
@@ -110,7 +112,8 @@ public final class Restore {
         }
     }
 
-    private static void make(Path making, String id, PoolState state) throws IOException {
+    private static void make(Path making, String id, PoolState state, Time time)
+            throws IOException {
         SecureRandom random = new SecureRandom();
         try (DataDirectory directory = DataDirectory.open(making, id, () -> Identity.founder(id))) {
             RaftNode.Address self = new RaftNode.Address(id, "127.0.0.1", RaftPlace.freePort());
@@ -120,7 +123,8 @@ public final class Restore {
                     directory.log(),
                     () -> new CommandId(random.nextLong(), random.nextLong()),
                     state,
-                    START_MILLIS);
+                    START_MILLIS,
+                    time);
             new Surroundings(self.endpoint(), true).write(making); // it comes back where it was
         }
     }

@@ -13,6 +13,7 @@ import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.RemovedException;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GroupReply;
 import java.io.IOException;
@@ -41,11 +42,11 @@ final class StartSteps {
     }
 
     /** Who a coordinator is to be that has no data yet. */
-    static Identity newcomer(CoordinatorOptions options, Transport transport) {
+    static Identity newcomer(CoordinatorOptions options, Transport transport, Time time) {
         if (options.joinThrough() == null) {
             return Identity.founder(options.id());
         }
-        GroupReply group = new GroupDoor(options.joinThrough(), transport).groupToJoin();
+        GroupReply group = new GroupDoor(options.joinThrough(), transport, time).groupToJoin();
         if (group.getLevel() > FeatureLevel.KNOWN) {
             throw new CoordinatorException(
                     "the pool is at feature level %d and this release knows %d: join with a newer one"
@@ -65,7 +66,8 @@ final class StartSteps {
             Transport transport,
             DataDirectory directory,
             RaftNode place,
-            RatisLog log) {
+            RatisLog log,
+            Time time) {
         String gateway = options.joinThrough();
         if (gateway == null || log.members().hasSelf()) {
             return;
@@ -76,7 +78,7 @@ final class StartSteps {
                             .formatted(options.dataDirectory()));
         }
         remember(directory.path(), place.self().endpoint(), false);
-        new GroupDoor(gateway, transport)
+        new GroupDoor(gateway, transport, time)
                 .join(place.self().id(), place.self().endpoint(), FeatureLevel.KNOWN);
     }
 
@@ -85,9 +87,10 @@ final class StartSteps {
             CoordinatorOptions options,
             Transport transport,
             DataDirectory directory,
-            RatisLog log) {
+            RatisLog log,
+            Time time) {
         String group = directory.identity().groupId().toString();
-        try (RemovalWatch removal = new RemovalWatch(options.id(), group, log, transport)) {
+        try (RemovalWatch removal = new RemovalWatch(options.id(), group, log, transport, time)) {
             try {
                 log.catchUp(options.startTimeoutMillis(), removal.start());
             } catch (LogUnavailableException e) {

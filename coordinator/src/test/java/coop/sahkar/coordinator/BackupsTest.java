@@ -2,9 +2,12 @@ package coop.sahkar.coordinator;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.time.Time;
+import coop.sahkar.testing.ManualTime;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -13,19 +16,17 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class BackupsTest {
-    private static final long HOUR = 60 * 60 * 1_000;
-
     @TempDir private Path directory = Path.of("");
-    private long now = Instant.parse("2026-03-01T12:00:00Z").toEpochMilli();
+    private final ManualTime time = new ManualTime(Instant.parse("2026-03-01T12:00:00Z"), 1);
 
     @Test
     void oneIsMadeEachDayAndTheLastSevenStay() throws IOException {
         Files.writeString(Files.createDirectories(folder()).resolve("pool-notes.backup"), "mine");
         List<Integer> written = new ArrayList<>();
-        try (BackupLoop loop = loop("", written)) {
+        try (BackupLoop loop = loop("", written, time)) {
             for (int hour = 0; hour < 10 * 24; hour++) {
                 loop.look();
-                now += HOUR;
+                time.jump(Duration.ofHours(1));
             }
         }
         assertThat(written).hasSize(10);
@@ -39,9 +40,11 @@ class BackupsTest {
     @Test
     void aClockThatWasSetBackKeepsNobodyWithoutABackup() throws IOException {
         List<Integer> written = new ArrayList<>();
-        try (BackupLoop loop = loop("", written)) {
+        try (BackupLoop loop = loop("", written, time)) {
             loop.look();
-            now -= 1_000 * HOUR;
+        }
+        Time setBack = new ManualTime(time.now().minus(Duration.ofHours(1_000)), 1);
+        try (BackupLoop loop = loop("", written, setBack)) {
             loop.look();
             assertThat(written).hasSize(2);
         }
@@ -52,7 +55,7 @@ class BackupsTest {
         Path copy = directory.resolve("copy");
         Path name = directory.resolve("name");
         String command = "cat > %s; echo \"$SAHKAR_BACKUP\" > %s".formatted(copy, name);
-        try (BackupLoop loop = loop(command, new ArrayList<>())) {
+        try (BackupLoop loop = loop(command, new ArrayList<>(), time)) {
             loop.look();
         }
         assertThat(Files.readAllBytes(copy)).containsExactly(1, 2, 3);
@@ -63,7 +66,7 @@ class BackupsTest {
     void whatCannotBeWrittenIsTriedAgain() throws IOException {
         Files.writeString(folder(), "in the way");
         List<Integer> written = new ArrayList<>();
-        try (BackupLoop loop = loop("", written)) {
+        try (BackupLoop loop = loop("", written, time)) {
             loop.look();
             Files.delete(folder());
             loop.look();
@@ -75,7 +78,7 @@ class BackupsTest {
         return directory.resolve("backups");
     }
 
-    private BackupLoop loop(String command, List<Integer> written) {
+    private BackupLoop loop(String command, List<Integer> written, Time time) {
         return new BackupLoop(
                 new Backups(folder()),
                 command,
@@ -83,7 +86,7 @@ class BackupsTest {
                     written.add(written.size());
                     return new byte[] {1, 2, 3};
                 },
-                () -> now);
+                time);
     }
 
     private List<String> names() throws IOException {

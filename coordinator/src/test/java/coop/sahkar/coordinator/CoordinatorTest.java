@@ -21,7 +21,6 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.CoordinatorMessage;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.Manifest;
@@ -31,6 +30,8 @@ import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.proto.v1.TicketKey;
 import coop.sahkar.proto.v1.WorkerMessage;
 import coop.sahkar.proto.v1.WorkerReport;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Server;
 import io.grpc.StatusRuntimeException;
@@ -39,6 +40,7 @@ import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -48,6 +50,7 @@ import java.util.Objects;
 import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Order;
 import org.junit.jupiter.api.Test;
@@ -56,7 +59,6 @@ import org.junit.jupiter.api.io.TempDir;
 @Order(1)
 class CoordinatorTest {
     private static final Manifest TINY = Fixtures.manifest("tiny", 6);
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
     private static final Policy BRISK =
             new Policy(
                     8192,
@@ -77,9 +79,21 @@ class CoordinatorTest {
                     LedgerPolicy.DEFAULT);
 
     @TempDir Path directory;
+
+    @AutoClose
+    private final ManualTime time =
+            new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR).resume();
+
+    /** The coordinator connects to a model's sources, and plans without those that refuse. */
+    @AutoClose
+    private final ServerSocket source =
+            new ServerSocket(0, 1_000, InetAddress.getLoopbackAddress());
+
     private Coordinator coordinator;
     private Server server;
     private ManagedChannel channel;
+
+    CoordinatorTest() throws IOException {}
 
     @BeforeEach
     void start() throws IOException {
@@ -87,7 +101,7 @@ class CoordinatorTest {
                 Coordinator.start(
                         CoordinatorOptions.single("c1", directory.resolve("data"))
                                 .withPolicy(BRISK),
-                        Time.system());
+                        time);
         NettyServerBuilder builder =
                 NettyServerBuilder.forAddress(
                         new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
@@ -123,7 +137,7 @@ class CoordinatorTest {
                 Tickets.open(
                         Tickets.toWire(sealed),
                         keyId -> Tickets.publicKey(key.getPublicKey().toByteArray()),
-                        System.currentTimeMillis());
+                        time.unixMillis());
         assertThat(opened).isInstanceOf(Tickets.Valid.class);
         assertThat(sealed.ticket().maxPositions()).isEqualTo(512);
     }
@@ -137,9 +151,9 @@ class CoordinatorTest {
         coordinator.freezePlacement();
         workers("d");
 
-        await().during(Duration.ofMillis(PlacementDecision.PATIENCE_MILLIS))
-                .atMost(PATIENCE)
-                .until(() -> coordinator.pool().state().placement().of("d").isEmpty());
+        time.pause();
+        time.advance(Duration.ofMillis(2 * PlacementDecision.PATIENCE_MILLIS));
+        assertThat(coordinator.pool().state().placement().of("d")).isEmpty();
         assertThat(draw("tiny", 100, Set.of()).ticket().stages())
                 .extracting(RouteStage::workerId)
                 .containsExactly("a", "b", "c");
@@ -166,15 +180,30 @@ class CoordinatorTest {
         publish(3);
         List<FakeWorker> workers = workers("a", "b", "c");
         awaitReady();
+        time.pause(); // or the gap could be repaired before it is seen
         workers.get(1).breakOff();
-        await().atMost(PATIENCE).until(() -> !coordinator.models().getFirst().getReady());
+        await().until(() -> !coordinator.models().getFirst().getReady());
+        time.resume();
         awaitReady();
         assertThat(draw("tiny", 10, Set.of()).ticket().stages())
                 .extracting(RouteStage::workerId)
                 .containsExactly("a", "c");
         workers("b");
-        await().atMost(PATIENCE)
-                .until(() -> draw("tiny", 10, Set.of()).ticket().stages().size() == 3);
+        await().until(() -> draw("tiny", 10, Set.of()).ticket().stages().size() == 3);
+    }
+
+    @Test
+    void aSilentWorkerIsGoneAfterTheStretchedLease() {
+        time.pause();
+        FakeWorker silent =
+                new FakeWorker(channel, "a", 1_000_000_000, Limits.PROTOCOL_VERSION, true);
+        await().until(() -> !silent.heard.isEmpty());
+        long leaseMillis = (long) BRISK.leaseMillis() * TestDefaults.TIMEOUT_FACTOR;
+        assertThat(silent.heard.getFirst().getWelcome().getLeaseMillis()).isEqualTo(leaseMillis);
+        time.jump(Duration.ofMillis(leaseMillis - 1));
+        assertThat(coordinator.status().getWorkers(0).getPresent()).isTrue();
+        time.jump(Duration.ofMillis(1));
+        assertThat(coordinator.status().getWorkers(0).getPresent()).isFalse();
     }
 
     @Test
@@ -183,13 +212,12 @@ class CoordinatorTest {
         publish(0);
         Problem alone = problem("tiny", 1);
         assertThat(alone.kind()).isEqualTo(Problem.Kind.MODEL_INCOMPLETE);
-        await().atMost(PATIENCE)
-                .untilAsserted(() ->
-                        assertThat(problem("tiny", 1).message())
-                                .isEqualTo(
-                                        "No worker serves blocks 0 to 5 of tiny (6 in all)."
-                                                + " tiny waits for workers: none is here."
-                                                + " Start one with \"sahkar worker\"."));
+        await().untilAsserted(() ->
+                assertThat(problem("tiny", 1).message())
+                        .isEqualTo(
+                                "No worker serves blocks 0 to 5 of tiny (6 in all)."
+                                        + " tiny waits for workers: none is here."
+                                        + " Start one with \"sahkar worker\"."));
         assertThat(problem("tiny", 513).kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
     }
 
@@ -198,8 +226,7 @@ class CoordinatorTest {
         publish(0);
         workers("a", "b");
         awaitReady();
-        await().atMost(PATIENCE)
-                .until(() -> draw("tiny", 1, Set.of("a")).ticket().stages().size() == 1);
+        await().until(() -> draw("tiny", 1, Set.of("a")).ticket().stages().size() == 1);
         assertThat(draw("tiny", 1, Set.of("a")).ticket().head().workerId()).isEqualTo("b");
         for (int i = 0; i < 4; i++) {
             if (ask("tiny", 500, Set.of("b")) instanceof RouteAnswer.None none) {
@@ -220,7 +247,7 @@ class CoordinatorTest {
         FakeWorker garbled = new FakeWorker(channel, "no/slashes");
         FakeWorker twice = new FakeWorker(channel, "twice");
         twice.say(WorkerMessage.getDefaultInstance());
-        await().atMost(PATIENCE).until(() -> old.ended && garbled.ended && twice.ended);
+        await().until(() -> old.ended && garbled.ended && twice.ended);
         assertThat(old.refusal()).contains("protocol 99");
         assertThat(garbled.refusal()).contains("worker_id").contains("no/slashes");
         assertThat(twice.refusal()).contains("empty message");
@@ -232,7 +259,7 @@ class CoordinatorTest {
     void anotherStreamOfTheSameWorkerReplacesTheFirst() {
         FakeWorker first = workers("a").getFirst();
         FakeWorker second = workers("a").getFirst();
-        await().atMost(PATIENCE).until(() -> first.ended);
+        await().until(() -> first.ended);
         assertThat(first.refusal()).contains("attached again");
         assertThat(second.ended).isFalse();
         assertThat(coordinator.status().getWorkers(0).getPresent()).isTrue();
@@ -244,8 +271,7 @@ class CoordinatorTest {
         FakeWorker a = workers("a").getFirst();
         awaitReady();
         a.leave();
-        await().atMost(PATIENCE)
-                .until(() -> coordinator.pool().state().placement().assignments().isEmpty());
+        await().until(() -> coordinator.pool().state().placement().assignments().isEmpty());
         assertThat(coordinator.status().getWorkers(0).getPresent()).isFalse();
     }
 
@@ -255,15 +281,15 @@ class CoordinatorTest {
         FakeWorker a = workers("a").getFirst();
         awaitReady();
         FakeWorker b = new FakeWorker(channel, "b", 1_000_000_000, Limits.PROTOCOL_VERSION, true);
-        await().atMost(PATIENCE).until(() -> b.assignment().getShardsCount() == 1);
+        await().until(() -> b.assignment().getShardsCount() == 1);
         a.leave();
-        await().atMost(PATIENCE).until(() -> coordinator.status().getWorkers(0).getLeaving());
-        await().atMost(PATIENCE)
-                .during(Duration.ofSeconds(1))
-                .until(() -> a.assignment().getShardsCount() == 1);
+        await().until(() -> coordinator.status().getWorkers(0).getLeaving());
+        time.advance(Duration.ofSeconds(1));
+        awaitAssignmentsSent(a);
+        assertThat(a.assignment().getShardsCount()).isEqualTo(1);
         assertThat(draw("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
         b.serve();
-        await().atMost(PATIENCE).until(() -> a.assignment().getShardsCount() == 0);
+        await().until(() -> a.assignment().getShardsCount() == 0);
         assertThat(draw("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("b");
     }
 
@@ -276,20 +302,29 @@ class CoordinatorTest {
                 .isEqualTo(TINY);
         Caller operator = operator();
         coordinator.announce("127.0.0.1:1");
-        await().atMost(PATIENCE)
-                .until(() -> coordinator.pool().state().cluster().level() >= FeatureLevel.NOTICES);
+        await().until(() -> coordinator.pool().state().cluster().level() >= FeatureLevel.NOTICES);
         AccountDesk desk = coordinator.gate().desk();
         desk.giveNotice(operator, "tiny", OptionalLong.of(3_600_000));
         assertThat(coordinator.models().getFirst().getGoneAtMillis())
-                .isGreaterThan(System.currentTimeMillis() + 3_000_000);
+                .isGreaterThan(time.unixMillis() + 3_000_000);
         assertThat(draw("tiny", 1, Set.of()).ticket().head().workerId()).isEqualTo("a");
         assertThat(desk.takeNoticeBack(operator, id).goneAtMillis()).isZero();
 
         desk.giveNotice(operator, "tiny", OptionalLong.empty());
-        await().atMost(PATIENCE).until(() -> a.assignment().getShardsCount() == 0);
+        await().until(() -> a.assignment().getShardsCount() == 0);
         assertThatThrownBy(() -> desk.giveNotice(operator, "tiny", OptionalLong.empty()))
                 .isInstanceOf(AccountDesk.Refused.class)
                 .hasMessageContaining("No such model");
+    }
+
+    /** A new gateway address follows the assignment on the worker's stream, so it is a barrier. */
+    private void awaitAssignmentsSent(FakeWorker worker) {
+        coordinator.announce("127.0.0.1:" + server.getPort());
+        await().until(() -> worker.heard.stream().anyMatch(CoordinatorMessage::hasCoordinators));
+    }
+
+    private String url(String scheme, String path) {
+        return scheme + "://127.0.0.1:" + source.getLocalPort() + path;
     }
 
     private Caller operator() throws IOException {
@@ -317,20 +352,17 @@ class CoordinatorTest {
     @Test
     void refusesDirectoriesThatAreLockedForeignOrAnothers() throws IOException {
         Path data = directory.resolve("data");
-        assertThatThrownBy(() ->
-                        Coordinator.start(CoordinatorOptions.single("c1", data), Time.system()))
+        assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c1", data), time))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("another coordinator is running");
         Path foreign = Files.createDirectory(directory.resolve("foreign"));
         Files.writeString(foreign.resolve("thesis.txt"), "years of work");
-        assertThatThrownBy(() ->
-                        Coordinator.start(CoordinatorOptions.single("c1", foreign), Time.system()))
+        assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c1", foreign), time))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("it holds thesis.txt");
         assertThat(foreign.toFile().list()).containsExactly("thesis.txt");
         coordinator.close();
-        assertThatThrownBy(() ->
-                        Coordinator.start(CoordinatorOptions.single("c2", data), Time.system()))
+        assertThatThrownBy(() -> Coordinator.start(CoordinatorOptions.single("c2", data), time))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("belongs to the coordinator c1");
     }
@@ -347,19 +379,16 @@ class CoordinatorTest {
         publish(3);
         List<FakeWorker> workers = workers("a", "b", "c");
         awaitReady();
-        await().atMost(PATIENCE)
-                .untilAsserted(() -> {
-                    assertThat(workers.getFirst().toMeasure()).containsExactly("b");
-                    assertThat(workers.getLast().toMeasure()).containsExactly("a");
-                });
+        await().untilAsserted(() -> {
+            assertThat(workers.getFirst().toMeasure()).containsExactly("b");
+            assertThat(workers.getLast().toMeasure()).containsExactly("a");
+        });
         workers.getFirst().measured("b", 420);
-        await().atMost(PATIENCE)
-                .until(() -> coordinator.status().getWorkers(0).getLatenciesCount() == 1);
+        await().until(() -> coordinator.status().getWorkers(0).getLatenciesCount() == 1);
         assertThat(coordinator.status().getWorkers(0).getLatencies(0).getMicros()).isEqualTo(420);
         workers.getFirst().leave();
         workers.getFirst().breakOff();
-        await().atMost(PATIENCE)
-                .until(() -> coordinator.status().getWorkers(0).getLatenciesCount() == 0);
+        await().until(() -> coordinator.status().getWorkers(0).getLatenciesCount() == 0);
     }
 
     @Test
@@ -373,23 +402,25 @@ class CoordinatorTest {
                         .setCardBytesPerSecond(1)
                         .build();
         worker.say(WorkerMessage.newBuilder().setReport(report).build());
-        await().atMost(PATIENCE)
-                .until(() ->
-                        coordinator.status().getWorkersList().stream()
-                                .anyMatch(one -> one.getCardBytes() == 24_000));
+        await().until(() ->
+                coordinator.status().getWorkersList().stream()
+                        .anyMatch(one -> one.getCardBytes() == 24_000));
     }
 
     @Test
     void aModelThatIsPublishedAgainKeepsItsSettings() {
         String id = publish(3);
         PublishRequest.Builder again =
-                PublishRequest.newBuilder().setManifest(TINY).addSources("http://other/tiny.gguf");
+                PublishRequest.newBuilder()
+                        .setManifest(TINY)
+                        .addSources(url("http", "/other.gguf"));
         assertThat(models().publish(again.build()).getAlreadyPublished()).isTrue();
         assertThat(model(id).minStages()).isEqualTo(3);
-        assertThat(model(id).sources()).containsExactly("http://other/tiny.gguf");
-        for (String publisher : List.of("sahkar://desk:9000", "sahkar://desk:9001")) {
+        assertThat(model(id).sources()).containsExactly(url("http", "/other.gguf"));
+        for (String publisher :
+                List.of(url("sahkar", ""), "sahkar://127.0.0.1:" + server.getPort())) {
             var _ = models().publish(again.clearSources().addSources(publisher).build());
-            assertThat(model(id).sources()).containsExactly(publisher, "http://other/tiny.gguf");
+            assertThat(model(id).sources()).containsExactly(publisher, url("http", "/other.gguf"));
         }
         var _ = models().publish(again.setMinStages(0).build());
         assertThat(model(id).minStages()).isZero();
@@ -401,7 +432,7 @@ class CoordinatorTest {
                 models().publish(
                                 PublishRequest.newBuilder()
                                         .setManifest(TINY.toBuilder().setContextLength(1 << 20))
-                                        .addSources("http://host/tiny.gguf")
+                                        .addSources(url("http", "/tiny.gguf"))
                                         .build());
         assertThat(coordinator.models().getFirst().getContextLength())
                 .isEqualTo(coordinator.pool().state().policy().maxSessionPositions());
@@ -416,7 +447,7 @@ class CoordinatorTest {
                 models().publish(
                                 PublishRequest.newBuilder()
                                         .setManifest(TINY)
-                                        .addSources("http://host/tiny.gguf")
+                                        .addSources(url("http", "/tiny.gguf"))
                                         .setMinStages(minStages)
                                         .build());
         assertThat(reply.getAlreadyPublished()).isFalse();
@@ -426,17 +457,14 @@ class CoordinatorTest {
     private List<FakeWorker> workers(String... ids) {
         List<FakeWorker> workers =
                 List.of(ids).stream().map(id -> new FakeWorker(channel, id)).toList();
-        await().atMost(PATIENCE)
-                .until(() ->
-                        workers.stream()
-                                .allMatch(w ->
-                                        w.heard.stream().anyMatch(CoordinatorMessage::hasWelcome)));
+        await().until(() ->
+                workers.stream()
+                        .allMatch(w -> w.heard.stream().anyMatch(CoordinatorMessage::hasWelcome)));
         return workers;
     }
 
     private void awaitReady() {
-        await().atMost(PATIENCE)
-                .pollInterval(Duration.ofMillis(20))
+        await().pollInterval(Duration.ofMillis(20))
                 .until(() -> coordinator.models().getFirst().getReady());
     }
 

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.Blob;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
@@ -15,6 +16,12 @@ import java.util.List;
 public final class Fixtures {
     /** Bytes of one block of {@link #manifest}: one F32 matrix of 64 × 64. */
     public static final long BLOCK_BYTES = 64 * 64 * 4;
+
+    /**
+     * For tests that wait for a Raft election timeout, which Ratis measures on the system clock: a
+     * factor that tolerates a busy machine and keeps that wait to seconds.
+     */
+    public static final Time ELECTION_TIME = Time.system(10);
 
     private static final ByteString SHA = ByteString.copyFrom(new byte[32]);
 

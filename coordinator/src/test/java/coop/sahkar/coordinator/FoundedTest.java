@@ -3,7 +3,6 @@ package coop.sahkar.coordinator;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.identity.Founding;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -16,10 +15,12 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.IdentityGrpc;
 import coop.sahkar.proto.v1.TokenReply;
 import coop.sahkar.proto.v1.TokenRequest;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
@@ -28,10 +29,13 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A co-operative with one coordinator, and what its operator and its nodes ask with. */
 abstract class FoundedTest {
-    static final Duration PATIENCE = Duration.ofMinutes(5);
 
     @TempDir Path directory;
     final List<ManagedChannel> channels = new ArrayList<>();
+
+    /** Starts at the real time, against which users' transports check certificates. */
+    final ManualTime time = new ManualTime(Instant.now(), TestDefaults.TIMEOUT_FACTOR).resume();
+
     Coordinator coordinator;
     Gateway gateway;
     Transport operator;
@@ -41,10 +45,9 @@ abstract class FoundedTest {
     void start() throws Exception {
         data = directory.resolve("c1");
         NodeFolder folder =
-                Founding.found(
-                        data, "forest", "c1", List.of("127.0.0.1"), System.currentTimeMillis());
+                Founding.found(data, "forest", "c1", List.of("127.0.0.1"), time.unixMillis());
         operator = transport(folder.credentials().orElseThrow());
-        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), Time.system());
+        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), time);
         gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
     }
 
@@ -53,10 +56,11 @@ abstract class FoundedTest {
         channels.forEach(ManagedChannel::shutdownNow);
         gateway.close();
         coordinator.close();
+        time.close();
     }
 
-    static Transport transport(Credentials credentials) {
-        return Transport.of(new NodeTls(credentials, System::currentTimeMillis));
+    Transport transport(Credentials credentials) {
+        return Transport.of(new NodeTls(credentials, time::unixMillis));
     }
 
     ManagedChannel channel(Transport as) {
@@ -88,7 +92,7 @@ abstract class FoundedTest {
     }
 
     Joining joining(String folder) {
-        return new Joining(NodeFolder.in(directory.resolve(folder)), System::currentTimeMillis);
+        return new Joining(NodeFolder.in(directory.resolve(folder)), time);
     }
 
     Transport joined(String id) throws IdentityException {

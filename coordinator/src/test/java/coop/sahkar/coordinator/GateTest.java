@@ -16,6 +16,7 @@ import coop.sahkar.proto.v1.GenerationGrpc;
 import coop.sahkar.proto.v1.GetManifestRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.NodeReference;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.CallOptions;
 import io.grpc.ClientCall;
 import io.grpc.ManagedChannel;
@@ -48,7 +49,6 @@ import org.junit.jupiter.api.Test;
 
 /** Every method of a gateway with certificates, tried by every kind of caller; and bad papers. */
 class GateTest extends FoundedTest {
-    private static final int CALL_SECONDS = 120;
     private static final long DAY_MILLIS = TimeUnit.DAYS.toMillis(1);
     private static final String[] FOR_ALL = {
         "Accounts/CreateKey",
@@ -147,7 +147,8 @@ class GateTest extends FoundedTest {
         ClientCall<byte[], byte[]> call =
                 channel.newCall(
                         method.toBuilder(BYTES, BYTES).build(),
-                        CallOptions.DEFAULT.withDeadlineAfter(CALL_SECONDS, TimeUnit.SECONDS));
+                        CallOptions.DEFAULT.withDeadlineAfter(
+                                TestDefaults.HANG_SECONDS, TimeUnit.SECONDS));
         call.start(
                 new ClientCall.Listener<>() {
                     @Override
@@ -189,7 +190,7 @@ class GateTest extends FoundedTest {
                 Socket socket =
                         context.getSocketFactory()
                                 .createSocket(plain, "127.0.0.1", gateway.port(), true)) {
-            plain.setSoTimeout((int) PATIENCE.toMillis());
+            plain.setSoTimeout((int) TestDefaults.HANG.toMillis());
             socket.getOutputStream()
                     .write(
                             "GET /health/live HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
@@ -204,7 +205,7 @@ class GateTest extends FoundedTest {
         try {
             var _ =
                     ModelsGrpc.newBlockingStub(channel)
-                            .withDeadlineAfter(PATIENCE.toSeconds(), TimeUnit.SECONDS)
+                            .withDeadlineAfter(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)
                             .getManifest(GetManifestRequest.getDefaultInstance());
             return Status.Code.OK;
         } catch (StatusRuntimeException e) {
@@ -227,7 +228,7 @@ class GateTest extends FoundedTest {
         ManagedChannel standing = channel(w1);
         assertThat(asked(standing)).isEqualTo(Status.Code.NOT_FOUND);
         var _ = identity(operator).revoke(node);
-        await().atMost(PATIENCE).until(() -> asked(standing) == Status.Code.UNAUTHENTICATED);
+        await().until(() -> asked(standing) == Status.Code.UNAUTHENTICATED);
         assertThat(greeted(w1.tls().orElseThrow().credentials())).isEmpty();
         assertThat(greeted(worker(own, now))).startsWith("HTTP/1.1 200");
     }

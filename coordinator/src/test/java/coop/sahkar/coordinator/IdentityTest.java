@@ -8,11 +8,11 @@ import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
 import coop.sahkar.proto.Limits;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.NodeFolder;
+import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
@@ -24,6 +24,7 @@ import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.TokenRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -36,6 +37,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -44,6 +46,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
@@ -166,9 +169,9 @@ class IdentityTest extends FoundedTest {
     void workersAttachWithTheirOwnCertificateOnly() throws Exception {
         Transport w1 = joined("w1");
         FakeWorker honest = new FakeWorker(channel(w1), "w1");
-        await().atMost(PATIENCE).until(() -> honest.heard.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> honest.heard.stream().anyMatch(m -> m.hasWelcome()));
         FakeWorker liar = new FakeWorker(channel(w1), "w2");
-        await().atMost(PATIENCE).until(() -> liar.ended);
+        await().until(() -> liar.ended);
         assertThat(liar.heard).hasSize(1);
         assertThat(liar.heard.getFirst().getRefused().getCode())
                 .isEqualTo(ProblemCode.PROBLEM_CODE_UNAUTHORIZED);
@@ -179,7 +182,7 @@ class IdentityTest extends FoundedTest {
                                 transport(
                                         joining("p").join(token(Role.CLIENT, 1), "w4", List.of()))),
                         "w4");
-        await().atMost(PATIENCE).until(() -> stranger.ended && publisher.ended);
+        await().until(() -> stranger.ended && publisher.ended);
         assertThat(stranger.heard).isEmpty();
         assertThat(publisher.heard).isEmpty();
         assertThat(honest.ended).isFalse();
@@ -227,8 +230,8 @@ class IdentityTest extends FoundedTest {
         Credentials revoked = w1.tls().orElseThrow().credentials();
         FakeWorker worker = new FakeWorker(channel(w1), "w1");
         FakeWorker other = new FakeWorker(channel(joined("w2")), "w2");
-        await().atMost(PATIENCE).until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
-        await().atMost(PATIENCE).until(() -> other.heard.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> other.heard.stream().anyMatch(m -> m.hasWelcome()));
         var _ =
                 identity(operator)
                         .revoke(
@@ -236,16 +239,15 @@ class IdentityTest extends FoundedTest {
                                         .setRole(Role.WORKER.toWire())
                                         .setId("w1")
                                         .build());
-        await().atMost(PATIENCE).until(() -> worker.ended);
-        await().atMost(PATIENCE)
-                .until(() ->
-                        other.heard.stream()
-                                .anyMatch(m ->
-                                        m.getRevocations()
-                                                .getEnrolmentsList()
-                                                .contains(revoked.name().enrolment())));
+        await().until(() -> worker.ended);
+        await().until(() ->
+                other.heard.stream()
+                        .anyMatch(m ->
+                                m.getRevocations()
+                                        .getEnrolmentsList()
+                                        .contains(revoked.name().enrolment())));
         FakeWorker again = new FakeWorker(channel(w1), "w1");
-        await().atMost(PATIENCE).until(() -> again.ended);
+        await().until(() -> again.ended);
         assertThat(again.heard).isEmpty();
         assertThatThrownBy(() ->
                         joining("w1")
@@ -267,7 +269,7 @@ class IdentityTest extends FoundedTest {
         assertThat(NodeFolder.in(directory.resolve("w1")).credentials().orElseThrow().certificate())
                 .isEqualTo(fresh.certificate());
         FakeWorker worker = new FakeWorker(channel(transport(fresh)), "w1");
-        await().atMost(PATIENCE).until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
     }
 
     private SSLSocket dial(String protocol) throws Exception {
@@ -277,7 +279,7 @@ class IdentityTest extends FoundedTest {
                 new TrustManager[] {operator.tls().orElseThrow().trust(PeerRule.COORDINATOR)},
                 null);
         Socket plain = new Socket(InetAddress.getLoopbackAddress(), gateway.port());
-        plain.setSoTimeout((int) PATIENCE.toMillis());
+        plain.setSoTimeout((int) TestDefaults.HANG.toMillis());
         SSLSocket socket =
                 (SSLSocket)
                         context.getSocketFactory()
@@ -292,7 +294,7 @@ class IdentityTest extends FoundedTest {
             assertThatThrownBy(socket::startHandshake).isInstanceOf(IOException.class);
         }
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), gateway.port())) {
-            socket.setSoTimeout((int) PATIENCE.toMillis());
+            socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
             socket.getOutputStream()
                     .write(
                             "GET /health HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -349,7 +351,7 @@ class IdentityTest extends FoundedTest {
     @Test
     void manyHalfOpenConnectionsHoldNobodyUp() throws Exception {
         FakeWorker worker = new FakeWorker(channel(joined("w1")), "w1");
-        await().atMost(PATIENCE).until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
+        await().until(() -> worker.heard.stream().anyMatch(m -> m.hasWelcome()));
         List<Socket> strangers = new ArrayList<>();
         try {
             for (int i = 0; i < STRANGERS; i++) {
@@ -360,9 +362,7 @@ class IdentityTest extends FoundedTest {
                                     .status(PoolStatusRequest.getDefaultInstance())
                                     .getCoordinatorId())
                     .isEqualTo("c1");
-            for (Socket stranger : strangers) {
-                assertThat(said(stranger).length).isLessThan(64);
-            }
+            awaitDisconnected(strangers);
         } finally {
             for (Socket stranger : strangers) {
                 stranger.close();
@@ -372,9 +372,27 @@ class IdentityTest extends FoundedTest {
         assertThat(joined("w2").tls()).isPresent();
     }
 
+    /** A handshake timeout starts when the gateway accepts, which a client cannot observe. */
+    private void awaitDisconnected(List<Socket> sockets) throws Exception {
+        FutureTask<Void> disconnected =
+                new FutureTask<>(() -> {
+                    for (Socket socket : sockets) {
+                        assertThat(said(socket).length).isLessThan(64);
+                    }
+                    return null;
+                });
+        Thread.startVirtualThread(disconnected);
+        await().pollInterval(Duration.ofMillis(500))
+                .until(() -> {
+                    time.jump(Duration.ofMillis(time.stretch(NodeTls.HANDSHAKE_MILLIS)));
+                    return disconnected.isDone();
+                });
+        disconnected.get();
+    }
+
     private Socket stranger(byte[] begins) throws IOException {
         Socket socket = new Socket(InetAddress.getLoopbackAddress(), gateway.port());
-        socket.setSoTimeout((int) PATIENCE.toMillis());
+        socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
         try {
             socket.getOutputStream().write(begins);
         } catch (IOException _) {
@@ -405,10 +423,10 @@ class IdentityTest extends FoundedTest {
     void theCoordinatorsFolderIsForItsOwnIdOnly() {
         gateway.close();
         coordinator.close();
-        assertThatThrownBy(() -> CoordinatorIdentity.read(data, "c2", System::currentTimeMillis))
+        assertThatThrownBy(() -> CoordinatorIdentity.read(data, "c2", time))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("that of coordinator c1");
-        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), Time.system());
+        coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), time);
         gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
         assertThat(coordinator.pool().state().members().nodes()).hasSize(1);
     }

@@ -11,11 +11,11 @@ import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.vote.VotingRules;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.Span;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerGrpc;
 import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.LedgerRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Server;
 import io.grpc.Status;
@@ -109,7 +109,7 @@ class LedgerPostingTest {
                                 Integer.toString(usageIntervalMillis));
         return Coordinator.start(
                 CoordinatorOptions.single("c1", directory).withPolicy(settings.policy()),
-                Time.system());
+                TestDefaults.TIME);
     }
 
     private static long spent(Coordinator coordinator) {

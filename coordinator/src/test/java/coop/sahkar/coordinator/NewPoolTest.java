@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.governance.Policy;
-import coop.sahkar.proto.time.Time;
+import coop.sahkar.testing.TestDefaults;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -23,7 +23,7 @@ class NewPoolTest {
     }
 
     private static Policy policy(CoordinatorOptions options) {
-        try (Coordinator coordinator = Coordinator.start(options, Time.system())) {
+        try (Coordinator coordinator = Coordinator.start(options, TestDefaults.TIME)) {
             return coordinator.pool().state().policy();
         }
     }

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.BackupRequest;
@@ -18,6 +17,7 @@ import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.ListKeysRequest;
 import coop.sahkar.proto.v1.RemoveRequest;
 import coop.sahkar.proto.v1.TakeRequest;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Metadata;
 import io.grpc.Status;
@@ -89,11 +89,11 @@ class RightsTest extends FoundedTest {
         coordinator.announce(through);
         CoordinatorOptions options =
                 CoordinatorOptions.single("c2", directory.resolve("c2")).joining(through);
-        assertThatThrownBy(() -> Coordinator.start(options, Time.system()))
+        assertThatThrownBy(() -> Coordinator.start(options, TestDefaults.TIME))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("join its co-operative first");
         joining("c2").join(token(Role.COORDINATOR, 1), "c2", List.of());
-        try (Coordinator second = Coordinator.start(options, Time.system())) {
+        try (Coordinator second = Coordinator.start(options, TestDefaults.TIME)) {
             assertThat(second.pool().state().members().nodes()).hasSize(2);
             assertThat(
                             ClusterGrpc.newBlockingStub(channel(operator))

@@ -8,10 +8,10 @@ import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.proto.time.Time;
 import java.security.SecureRandom;
 import java.util.NavigableMap;
 import java.util.TreeMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -36,19 +36,18 @@ public final class AuditLoop implements AutoCloseable {
     private final LongSupplier unixMillis;
     private final RandomGenerator random = new SecureRandom();
     private final AuditCounts counts = new AuditCounts();
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-audit").factory());
+    private final ScheduledExecutorService thread;
     private @Nullable Auditor auditor; // while it leads
     private long nextMillis;
 
     /**
      * @param unixMillis the time that exclusions are dated with
      */
-    public AuditLoop(ReplicatedLog log, Attendance attendance, LongSupplier unixMillis) {
+    public AuditLoop(ReplicatedLog log, Attendance attendance, LongSupplier unixMillis, Time time) {
         this.log = log;
         this.attendance = attendance;
         this.unixMillis = unixMillis;
+        this.thread = time.newScheduler("sahkar-audit");
     }
 
     /**

@@ -9,12 +9,12 @@ import coop.sahkar.coordinator.state.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.proto.time.Time;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -38,9 +38,7 @@ public final class ClusterWatch implements AutoCloseable {
     private final RatisLog log;
     private final Consumer<Boolean> alone;
     private final CompletableFuture<String> removed = new CompletableFuture<>();
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-cluster").factory());
+    private final ScheduledExecutorService thread;
     private volatile @Nullable CoordinatorRecord self;
     private volatile boolean asked;
     private boolean warned;
@@ -50,10 +48,11 @@ public final class ClusterWatch implements AutoCloseable {
     /**
      * @param alone is told whether this coordinator is the only member, whenever that changes
      */
-    public ClusterWatch(String id, RatisLog log, Consumer<Boolean> alone) {
+    public ClusterWatch(String id, RatisLog log, Consumer<Boolean> alone, Time time) {
         this.id = id;
         this.log = log;
         this.alone = alone;
+        this.thread = time.newScheduler("sahkar-cluster");
         var _ = log.dismissed().thenRun(this::noteRemoved);
     }
 

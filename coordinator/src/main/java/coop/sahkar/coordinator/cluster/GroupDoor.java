@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.cluster;
 
 import coop.sahkar.coordinator.CoordinatorException;
 import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ClusterGrpc;
@@ -27,14 +28,16 @@ public final class GroupDoor {
 
     private final String gateway;
     private final Transport transport;
+    private final Time time;
 
     /**
      * @param gateway {@code host:port}
      * @param transport how it is dialled
      */
-    public GroupDoor(String gateway, Transport transport) {
+    public GroupDoor(String gateway, Transport transport, Time time) {
         this.gateway = gateway;
         this.transport = transport;
+        this.time = time;
     }
 
     /**
@@ -92,7 +95,7 @@ public final class GroupDoor {
         try {
             return what.apply(
                     ClusterGrpc.newBlockingStub(channel)
-                            .withDeadlineAfter(seconds, TimeUnit.SECONDS));
+                            .withDeadlineAfter(time.stretch(seconds), TimeUnit.SECONDS));
         } catch (StatusRuntimeException e) {
             throw new CoordinatorException(
                     e.getStatus().getCode() == Status.Code.UNAVAILABLE

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.cluster;
 import coop.sahkar.coordinator.CoordinatorException;
 import coop.sahkar.coordinator.control.LeaderLoop;
 import coop.sahkar.coordinator.raft.RatisLog;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -18,6 +19,7 @@ public final class LeadWatch implements AutoCloseable {
     private final RatisLog log;
     private final Transport transport;
     private final IntSupplier here;
+    private final Time time;
     private final LeadChoice choice = new LeadChoice();
     private final LeaderLoop loop;
 
@@ -25,12 +27,13 @@ public final class LeadWatch implements AutoCloseable {
      * @param transport how other coordinators are dialled
      * @param here how many workers are attached to this one
      */
-    public LeadWatch(String id, RatisLog log, Transport transport, IntSupplier here) {
+    public LeadWatch(String id, RatisLog log, Transport transport, IntSupplier here, Time time) {
         this.id = id;
         this.log = log;
         this.transport = transport;
         this.here = here;
-        this.loop = new LeaderLoop(log, "sahkar-lead", this::look);
+        this.time = time;
+        this.loop = new LeaderLoop(log, "sahkar-lead", this::look, time);
     }
 
     /** Begins to look. */
@@ -58,7 +61,7 @@ public final class LeadWatch implements AutoCloseable {
 
     private void ask(String other, String gateway, SortedMap<String, Integer> workers) {
         try {
-            workers.put(other, new GroupDoor(gateway, transport).group().getWorkers());
+            workers.put(other, new GroupDoor(gateway, transport, time).group().getWorkers());
         } catch (CoordinatorException away) {
             LOG.debug("{} does not say how many workers it has", other, away);
         }

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.cluster;
 
 import coop.sahkar.coordinator.CoordinatorException;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.GroupReply;
 import java.util.concurrent.CompletableFuture;
@@ -21,6 +22,7 @@ public final class RemovalWatch implements AutoCloseable {
     private final String groupId;
     private final PoolView pool;
     private final Transport transport;
+    private final Time time;
     private final CompletableFuture<String> removed = new CompletableFuture<>();
     private final Thread thread;
 
@@ -28,11 +30,12 @@ public final class RemovalWatch implements AutoCloseable {
      * @param groupId names the log that it shares
      * @param pool what it knows of the others
      */
-    public RemovalWatch(String id, String groupId, PoolView pool, Transport transport) {
+    public RemovalWatch(String id, String groupId, PoolView pool, Transport transport, Time time) {
         this.id = id;
         this.groupId = groupId;
         this.pool = pool;
         this.transport = transport;
+        this.time = time;
         this.thread = Thread.ofVirtual().name("sahkar-removal").unstarted(this::look);
     }
 
@@ -45,7 +48,7 @@ public final class RemovalWatch implements AutoCloseable {
     private void look() {
         try {
             while (!removed.isDone()) {
-                TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
+                time.sleep(LOOK_MILLIS, TimeUnit.MILLISECONDS);
                 askAll();
             }
         } catch (InterruptedException e) {
@@ -67,7 +70,7 @@ public final class RemovalWatch implements AutoCloseable {
 
     private void ask(String gateway) {
         try {
-            if (without(new GroupDoor(gateway, transport).group(), groupId, id)) {
+            if (without(new GroupDoor(gateway, transport, time).group(), groupId, id)) {
                 removed.complete(
                         "coordinator %s was removed from the pool; to take part again, join it anew: 'sahkar coordinator join %s' with an empty --data"
                                 .formatted(id, gateway));

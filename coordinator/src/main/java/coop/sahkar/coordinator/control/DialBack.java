@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.proto.SpokenStatus;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ReachGrpc;
@@ -32,12 +33,14 @@ final class DialBack {
 
     private final Semaphore free = new Semaphore(AT_ONCE);
     private final Transport transport;
+    private final Time time;
 
     /**
      * @param transport how workers are dialled
      */
-    DialBack(Transport transport) {
+    DialBack(Transport transport, Time time) {
         this.transport = transport;
+        this.time = time;
     }
 
     /**
@@ -61,7 +64,7 @@ final class DialBack {
                 return;
             }
             try {
-                Thread.sleep(pause);
+                time.sleep(pause, TimeUnit.MILLISECONDS);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
                 return;
@@ -95,7 +98,7 @@ final class DialBack {
         try {
             String there =
                     ReachGrpc.newBlockingStub(channel)
-                            .withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS)
+                            .withDeadlineAfter(time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS)
                             .who(WhoRequest.getDefaultInstance())
                             .getWorkerId();
             return there.equals(workerId)
@@ -115,7 +118,9 @@ final class DialBack {
                 .proxyDetector(_ -> null)
                 .disableRetry()
                 .maxInboundMessageSize(MAX_ANSWER_BYTES)
-                .withOption(ChannelOption.CONNECT_TIMEOUT_MILLIS, CONNECT_MILLIS)
+                .withOption(
+                        ChannelOption.CONNECT_TIMEOUT_MILLIS,
+                        Math.toIntExact(time.stretch(CONNECT_MILLIS)))
                 .build();
     }
 }

@@ -4,6 +4,7 @@ import coop.sahkar.coordinator.limits.PoolAllowances;
 import coop.sahkar.coordinator.limits.Settlement;
 import coop.sahkar.coordinator.limits.Verdict;
 import coop.sahkar.coordinator.limits.Wish;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.LimitsGrpc;
@@ -19,7 +20,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
-import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -40,7 +40,7 @@ final class LeaderLimits implements PoolAllowances.LeaderLink, AutoCloseable {
     private final Transport transport;
     private final Supplier<List<String>> gateways;
     private final CoordinatorPasses passes;
-    private final LongSupplier monotonicMillis;
+    private final Time time;
     private final Map<String, ManagedChannel> channels = new ConcurrentHashMap<>();
     private volatile String lastLeader = "";
     private volatile long pausedUntilMillis = Long.MIN_VALUE;
@@ -53,17 +53,17 @@ final class LeaderLimits implements PoolAllowances.LeaderLink, AutoCloseable {
             Transport transport,
             Supplier<List<String>> gateways,
             CoordinatorPasses passes,
-            LongSupplier monotonicMillis) {
+            Time time) {
         this.transport = transport;
         this.gateways = gateways;
         this.passes = passes;
-        this.monotonicMillis = monotonicMillis;
+        this.time = time;
     }
 
     @Override
     public CompletableFuture<Optional<Verdict>> take(Wish wish) {
         CompletableFuture<Optional<Verdict>> answer = new CompletableFuture<>();
-        if (monotonicMillis.getAsLong() < pausedUntilMillis) {
+        if (time.monotonicMillis() < pausedUntilMillis) {
             answer.complete(Optional.empty());
         } else {
             ask(wish, inOrder().iterator(), answer);
@@ -82,7 +82,7 @@ final class LeaderLimits implements PoolAllowances.LeaderLink, AutoCloseable {
     private void ask(
             Wish wish, Iterator<String> rest, CompletableFuture<Optional<Verdict>> answer) {
         if (!rest.hasNext()) {
-            pausedUntilMillis = monotonicMillis.getAsLong() + PAUSE_MILLIS;
+            pausedUntilMillis = time.monotonicMillis() + PAUSE_MILLIS;
             LOG.debug("no leader answers: limits are counted here for the time being");
             answer.complete(Optional.empty());
             return;
@@ -120,7 +120,8 @@ final class LeaderLimits implements PoolAllowances.LeaderLink, AutoCloseable {
         ManagedChannel channel =
                 channels.computeIfAbsent(
                         gateway, at -> transport.to("dns:///" + at, PeerRule.COORDINATOR).build());
-        return LimitsGrpc.newStub(channel).withDeadlineAfter(ANSWER_MILLIS, TimeUnit.MILLISECONDS);
+        return LimitsGrpc.newStub(channel)
+                .withDeadlineAfter(time.stretch(ANSWER_MILLIS), TimeUnit.MILLISECONDS);
     }
 
     private interface Hearer<T> {

@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.ReplicatedLog;
-import java.util.concurrent.Executors;
+import coop.sahkar.proto.time.Time;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
@@ -21,13 +21,11 @@ public final class LeaderLoop implements AutoCloseable {
     /**
      * @param name of what is done, for the thread and the log
      */
-    public LeaderLoop(ReplicatedLog log, String name, Runnable work) {
+    public LeaderLoop(ReplicatedLog log, String name, Runnable work, Time time) {
         this.log = log;
         this.name = name;
         this.work = work;
-        this.timer =
-                Executors.newSingleThreadScheduledExecutor(
-                        Thread.ofPlatform().daemon().name(name).factory());
+        this.timer = time.newScheduler(name);
     }
 
     /** Begins. */

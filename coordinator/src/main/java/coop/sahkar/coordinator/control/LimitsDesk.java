@@ -7,6 +7,7 @@ import coop.sahkar.coordinator.limits.DayLoop;
 import coop.sahkar.coordinator.limits.LocalAllowances;
 import coop.sahkar.coordinator.limits.PoolAllowances;
 import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.BindableService;
 import java.security.SecureRandom;
@@ -27,7 +28,6 @@ public final class LimitsDesk implements AutoCloseable {
     /**
      * @param transport how the other coordinators are dialled
      * @param gateways where the other coordinators of the pool are reached, {@code host:port}
-     * @param monotonicMillis a clock that nobody sets
      * @param unixMillis Unix time
      */
     public LimitsDesk(
@@ -35,14 +35,14 @@ public final class LimitsDesk implements AutoCloseable {
             TicketSigner signer,
             Transport transport,
             Supplier<List<String>> gateways,
-            LongSupplier monotonicMillis,
-            LongSupplier unixMillis) {
+            LongSupplier unixMillis,
+            Time time) {
         this.log = log;
         this.unixMillis = unixMillis;
-        this.own = new LocalAllowances(log, monotonicMillis, unixMillis);
+        this.own = new LocalAllowances(log, time::monotonicMillis, unixMillis);
         CoordinatorPasses passes = new CoordinatorPasses(log, signer, unixMillis);
-        this.days = new DayLoop(log, own);
-        this.leader = new LeaderLimits(transport, gateways, passes, monotonicMillis);
+        this.days = new DayLoop(log, own, time);
+        this.leader = new LeaderLimits(transport, gateways, passes, time);
         this.service = new LimitsService(log, own, passes);
     }
 

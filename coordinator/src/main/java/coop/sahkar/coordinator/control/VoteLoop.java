@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.ReplicatedLog;
 import coop.sahkar.coordinator.state.VoteRules;
 import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.proto.time.Time;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -20,10 +21,10 @@ public final class VoteLoop implements AutoCloseable {
     /**
      * @param unixMillis the time that votes end by
      */
-    public VoteLoop(ReplicatedLog log, LongSupplier unixMillis) {
+    public VoteLoop(ReplicatedLog log, LongSupplier unixMillis, Time time) {
         this.log = log;
         this.unixMillis = unixMillis;
-        this.loop = new LeaderLoop(log, "votes", this::count);
+        this.loop = new LeaderLoop(log, "votes", this::count, time);
     }
 
     /** Begins. */

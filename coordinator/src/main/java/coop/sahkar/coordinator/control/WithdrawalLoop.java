@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.state.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.proto.time.Time;
 import java.util.List;
 import java.util.function.LongSupplier;
 import java.util.function.Predicate;
@@ -29,11 +30,12 @@ public final class WithdrawalLoop implements AutoCloseable {
     /**
      * @param unixMillis the time that notices are given by
      */
-    public WithdrawalLoop(ReplicatedLog log, Attendance attendance, LongSupplier unixMillis) {
+    public WithdrawalLoop(
+            ReplicatedLog log, Attendance attendance, LongSupplier unixMillis, Time time) {
         this.log = log;
         this.attendance = attendance;
         this.unixMillis = unixMillis;
-        this.loop = new LeaderLoop(log, "withdrawals", this::withdraw);
+        this.loop = new LeaderLoop(log, "withdrawals", this::withdraw, time);
     }
 
     /** Begins. */

@@ -16,6 +16,7 @@ import coop.sahkar.coordinator.state.ReplicatedLog;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.ProtocolVersions;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerGate;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Assignment;
@@ -61,10 +62,9 @@ public final class WorkerDoor extends WorkerControlGrpc.WorkerControlImplBase
     private final RelayTokens tokens;
     private final Predicate<String> placeable;
     private final DialBack dialBack;
+    private final Time time;
     private final ExecutorService registrations = Executors.newVirtualThreadPerTaskExecutor();
-    private final ScheduledExecutorService sender =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-assignments").factory());
+    private final ScheduledExecutorService sender;
     private final AtomicBoolean sendPending = new AtomicBoolean();
     private final SortedMap<String, Attachment> admitted = new TreeMap<>();
     private long round;
@@ -87,7 +87,8 @@ public final class WorkerDoor extends WorkerControlGrpc.WorkerControlImplBase
             LongSupplier unixMillis,
             RelayTokens tokens,
             Transport transport,
-            Predicate<String> placeable) {
+            Predicate<String> placeable,
+            Time time) {
         this.coordinatorId = coordinatorId;
         this.coordinators = coordinators;
         this.log = log;
@@ -95,8 +96,10 @@ public final class WorkerDoor extends WorkerControlGrpc.WorkerControlImplBase
         this.latencies = latencies;
         this.unixMillis = unixMillis;
         this.tokens = tokens;
-        this.dialBack = new DialBack(transport);
+        this.time = time;
+        this.dialBack = new DialBack(transport, time);
         this.placeable = placeable;
+        this.sender = time.newScheduler("sahkar-assignments");
         log.onChange(this::sendSoon);
         var _ =
                 sender.scheduleWithFixedDelay(
@@ -192,7 +195,9 @@ public final class WorkerDoor extends WorkerControlGrpc.WorkerControlImplBase
                 .setProtocol(ProtocolVersions.ours())
                 .setCoordinatorId(coordinatorId)
                 .setReportIntervalMillis(state.policy().reportIntervalMillis())
-                .setLeaseMillis(state.policy().leaseMillis())
+                .setLeaseMillis(
+                        Math.clamp(
+                                time.stretch(state.policy().leaseMillis()), 0, Integer.MAX_VALUE))
                 .addAllTicketKeys(Assignments.keys(state))
                 .addAllCoordinators(coordinators.get())
                 .setRelayToken(UnsafeByteOperations.unsafeWrap(tokens.of(workerId)))

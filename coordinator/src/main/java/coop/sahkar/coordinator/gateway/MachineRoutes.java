@@ -8,6 +8,7 @@ import coop.sahkar.coordinator.gateway.DeskService.Asked;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.operator.Publication;
 import coop.sahkar.coordinator.operator.Publications;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -23,7 +24,7 @@ final class MachineRoutes implements AutoCloseable {
 
     MachineRoutes(GatewayPool pool) {
         this.tools = pool.tools();
-        this.publications = new Publications(tools, id -> ready(pool, id));
+        this.publications = new Publications(tools, id -> ready(pool, id), Time.system());
     }
 
     private static Optional<Boolean> ready(GatewayPool pool, String modelId) {

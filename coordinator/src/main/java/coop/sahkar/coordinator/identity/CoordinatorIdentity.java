@@ -6,6 +6,7 @@ import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.Membership;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.Hosts;
@@ -22,7 +23,6 @@ import java.security.GeneralSecurityException;
 import java.security.SecureRandom;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -34,18 +34,18 @@ public final class CoordinatorIdentity implements AutoCloseable {
     private final NodeFolder folder;
     private final @Nullable NodeTls tls;
     private final @Nullable CertificateAuthority authority;
-    private final LongSupplier unixMillis;
+    private final Time time;
     private @Nullable Renewal renewal;
 
     private CoordinatorIdentity(
             NodeFolder folder,
             @Nullable NodeTls tls,
             @Nullable CertificateAuthority authority,
-            LongSupplier unixMillis) {
+            Time time) {
         this.folder = folder;
         this.tls = tls;
         this.authority = authority;
-        this.unixMillis = unixMillis;
+        this.time = time;
     }
 
     /**
@@ -54,12 +54,12 @@ public final class CoordinatorIdentity implements AutoCloseable {
      * @param id what it is called; its certificate must say the same
      * @throws CoordinatorException in a sentence, if it is another's or cannot be read
      */
-    public static CoordinatorIdentity read(Path data, String id, LongSupplier unixMillis) {
+    public static CoordinatorIdentity read(Path data, String id, Time time) {
         NodeFolder folder = NodeFolder.in(data);
         try {
             Credentials credentials = folder.credentials().orElse(null);
             if (credentials == null) {
-                return new CoordinatorIdentity(folder, null, null, unixMillis);
+                return new CoordinatorIdentity(folder, null, null, time);
             }
             NodeName name = credentials.name();
             if (name.role() != Role.COORDINATOR || !name.id().equals(id)) {
@@ -69,7 +69,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
             }
             CertificateAuthority authority = folder.authority(new SecureRandom()).orElse(null);
             return new CoordinatorIdentity(
-                    folder, new NodeTls(credentials, unixMillis), authority, unixMillis);
+                    folder, new NodeTls(credentials, time::unixMillis), authority, time);
         } catch (IdentityException e) {
             throw new CoordinatorException(String.valueOf(e.getMessage()), e);
         }
@@ -106,7 +106,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
     public void keepFresh(Supplier<List<String>> coordinators) {
         NodeTls own = tls;
         if (own != null) {
-            renewal = Renewal.start(own, old -> renewed(old, coordinators.get()), unixMillis);
+            renewal = Renewal.start(own, old -> renewed(old, coordinators.get()), time);
         }
     }
 
@@ -122,7 +122,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
                             self.id(),
                             self.enrolment(),
                             new Encoded(folder.key().open()),
-                            unixMillis.getAsLong());
+                            time.unixMillis());
             log.propose(new EnrolNode(node, ""))
                     .ifPresent(refusal -> {
                         throw new CoordinatorException(
@@ -139,10 +139,10 @@ public final class CoordinatorIdentity implements AutoCloseable {
         List<String> hosts = Hosts.of(old.certificate());
         CertificateAuthority own = authority;
         if (own == null) {
-            return new Joining(folder, unixMillis).renew(old, coordinators, hosts);
+            return new Joining(folder, time).renew(old, coordinators, hosts);
         }
         try {
-            Credentials fresh = Founding.issue(own, old.name(), hosts, unixMillis.getAsLong());
+            Credentials fresh = Founding.issue(own, old.name(), hosts, time.unixMillis());
             folder.keep(fresh, List.of());
             return fresh;
         } catch (GeneralSecurityException e) {

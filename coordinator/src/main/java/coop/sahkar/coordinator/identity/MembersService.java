@@ -14,6 +14,7 @@ import coop.sahkar.coordinator.state.MembershipRules;
 import coop.sahkar.coordinator.state.NodeRecord;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.CertificateAuthority;
 import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.NodeKey;
@@ -76,6 +77,7 @@ public final class MembersService extends IdentityGrpc.IdentityImplBase {
     private final LongSupplier unixMillis;
     private final SecureRandom random;
     private final long lifetimeMillis;
+    private final Time time;
     private final Semaphore free = new Semaphore(AT_ONCE);
     private final Semaphore places = new Semaphore(AT_ONCE + WAITING);
 
@@ -87,14 +89,16 @@ public final class MembersService extends IdentityGrpc.IdentityImplBase {
             ReplicatedLog log,
             Supplier<List<String>> coordinators,
             LongSupplier unixMillis,
-            SecureRandom random) {
+            SecureRandom random,
+            Time time) {
         this(
                 identity,
                 log,
                 coordinators,
                 unixMillis,
                 random,
-                CertificateAuthority.USUAL_LIFETIME_MILLIS);
+                CertificateAuthority.USUAL_LIFETIME_MILLIS,
+                time);
     }
 
     MembersService(
@@ -103,11 +107,13 @@ public final class MembersService extends IdentityGrpc.IdentityImplBase {
             Supplier<List<String>> coordinators,
             LongSupplier unixMillis,
             SecureRandom random,
-            long lifetimeMillis) {
+            long lifetimeMillis,
+            Time time) {
         this.identity = identity;
         this.log = log;
         this.coordinators = coordinators;
         this.unixMillis = unixMillis;
+        this.time = time;
         this.random = random;
         this.lifetimeMillis = lifetimeMillis;
     }
@@ -370,7 +376,7 @@ public final class MembersService extends IdentityGrpc.IdentityImplBase {
 
     private <A> void inTurn(StreamObserver<A> answer, Work<A> work) {
         try {
-            if (!free.tryAcquire(WAIT_MILLIS, TimeUnit.MILLISECONDS)) {
+            if (!free.tryAcquire(time.stretch(WAIT_MILLIS), TimeUnit.MILLISECONDS)) {
                 answer.onError(busy());
                 return;
             }

@@ -5,9 +5,9 @@ import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.ReplicatedLog;
 import coop.sahkar.governance.AccountBook;
 import coop.sahkar.governance.DayUsage;
+import coop.sahkar.proto.time.Time;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
@@ -22,17 +22,18 @@ public final class DayLoop implements AutoCloseable {
     /** How much of a day's usage may be forgotten with a coordinator. */
     public static final int INTERVAL_MILLIS = 15_000;
 
+    private static final int CLOSE_SECONDS = 10;
+
     private static final Logger LOG = LoggerFactory.getLogger(DayLoop.class);
 
     private final ReplicatedLog log;
     private final LocalAllowances own;
-    private final ScheduledExecutorService timer =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("day-usage").factory());
+    private final ScheduledExecutorService timer;
 
-    public DayLoop(ReplicatedLog log, LocalAllowances own) {
+    public DayLoop(ReplicatedLog log, LocalAllowances own, Time time) {
         this.log = log;
         this.own = own;
+        this.timer = time.newScheduler("day-usage");
     }
 
     /** Begins. */
@@ -72,10 +73,21 @@ public final class DayLoop implements AutoCloseable {
         return news;
     }
 
-    /** Ends, and writes down the rest. */
+    /** Writes the remaining usage. The wait is bounded, because the quorum may be gone. */
     @Override
     public void close() {
-        timer.shutdownNow();
-        note();
+        if (!timer.isShutdown()) {
+            timer.execute(this::note);
+        }
+        timer.shutdown();
+        try {
+            if (!timer.awaitTermination(CLOSE_SECONDS, TimeUnit.SECONDS)) {
+                LOG.warn("the day's last usage could not be written in time");
+                timer.shutdownNow();
+            }
+        } catch (InterruptedException _) {
+            timer.shutdownNow();
+            Thread.currentThread().interrupt();
+        }
     }
 }

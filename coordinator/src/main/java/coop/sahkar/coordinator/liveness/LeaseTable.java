@@ -30,6 +30,7 @@ public final class LeaseTable {
     private static final long HOUR_MILLIS = 60 * 60 * 1_000L;
     private static final int MOST_ATTACHMENTS = 32;
 
+    private final int timeoutFactor;
     private long awaitingSinceMillis;
     private final SortedMap<String, Lease> leases = new TreeMap<>();
     private final SortedMap<String, SortedSet<String>> holders = new TreeMap<>();
@@ -54,9 +55,21 @@ public final class LeaseTable {
         final Deque<Long> attachedAtMillis = new ArrayDeque<>();
     }
 
-    /** A table that knows nobody. */
+    /** An empty table that applies leases as they are given. */
     public LeaseTable(long nowMillis) {
+        this(nowMillis, 1);
+    }
+
+    /**
+     * An empty table.
+     *
+     * @param timeoutFactor multiplies the lease of a worker that has attached. It does not apply to
+     *     the detach grace or to the wait for workers after a start: there the worker has no open
+     *     stream, and a dead one would block placement for the whole stretched time.
+     */
+    public LeaseTable(long nowMillis, int timeoutFactor) {
         this.awaitingSinceMillis = nowMillis;
+        this.timeoutFactor = timeoutFactor;
     }
 
     /** This coordinator begins to lead: whom it has never heard of has a full lease to come. */
@@ -310,10 +323,11 @@ public final class LeaseTable {
         return new WorkerPresence(id, standing, 0, List.of(), 0, Map.of());
     }
 
-    private static WorkerPresence presence(
+    private WorkerPresence presence(
             String id, Lease lease, long leaseMillis, long graceMillis, long nowMillis) {
         Standing standing;
-        if (nowMillis - lease.lastHeardMillis >= leaseMillis || (lease.left && !lease.open)) {
+        boolean expired = nowMillis - lease.lastHeardMillis >= leaseMillis * timeoutFactor;
+        if (expired || (lease.left && !lease.open)) {
             standing = Standing.GONE;
         } else if (lease.left) {
             standing = Standing.LEAVING;

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.liveness;
 
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolView;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
@@ -12,7 +13,6 @@ import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -38,17 +38,18 @@ public final class SourceWatch implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(SourceWatch.class);
 
     private final PoolView pool;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-sources").factory());
+    private final int dialMillis;
+    private final ScheduledExecutorService thread;
     private final SortedMap<String, Integer> silentRounds = new TreeMap<>();
     private final AtomicBoolean asked = new AtomicBoolean();
     private int round;
     private volatile SortedSet<String> unsourced = Collections.emptySortedSet();
 
     /** Watches the models of a pool. */
-    public SourceWatch(PoolView pool) {
+    public SourceWatch(PoolView pool, Time time) {
         this.pool = pool;
+        this.dialMillis = Math.toIntExact(time.stretch(DIAL_MILLIS));
+        this.thread = time.newScheduler("sahkar-sources");
     }
 
     /** Begins to dial. */
@@ -101,7 +102,7 @@ public final class SourceWatch implements AutoCloseable {
 
     private void dial(String source) {
         try (Socket socket = new Socket()) {
-            socket.connect(address(source), DIAL_MILLIS);
+            socket.connect(address(source), dialMillis);
             silentRounds.put(source, 0);
         } catch (ConnectException e) {
             silentRounds.put(source, SILENT_ROUNDS);

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.operator;
 import coop.sahkar.coordinator.operator.OperatorTools.News;
 import coop.sahkar.coordinator.operator.OperatorTools.Published;
 import coop.sahkar.coordinator.operator.Publication.Step;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -31,6 +32,7 @@ public final class Publications implements AutoCloseable {
 
     private final OperatorTools tools;
     private final Function<String, Optional<Boolean>> ready;
+    private final Time time;
 
     /** One after the other: a model's vocabulary takes much of a coordinator's memory. */
     private final Semaphore reading = new Semaphore(1, true);
@@ -43,9 +45,10 @@ public final class Publications implements AutoCloseable {
     /**
      * @param ready whether the model of an id is served whole; empty if there is none
      */
-    public Publications(OperatorTools tools, Function<String, Optional<Boolean>> ready) {
+    public Publications(OperatorTools tools, Function<String, Optional<Boolean>> ready, Time time) {
         this.tools = tools;
         this.ready = ready;
+        this.time = time;
     }
 
     /** All that are remembered, the newest first. */
@@ -159,7 +162,7 @@ public final class Publications implements AutoCloseable {
         private void awaitWorkers(String modelId) throws InterruptedException {
             Optional<Boolean> whole = ready.apply(modelId);
             while (whole.isPresent() && !whole.get()) {
-                TimeUnit.MILLISECONDS.sleep(LOOK_MILLIS);
+                time.sleep(LOOK_MILLIS, TimeUnit.MILLISECONDS);
                 whole = ready.apply(modelId);
             }
             if (whole.isPresent()) {

@@ -10,12 +10,12 @@ import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.proto.time.Time;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.SortedSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
@@ -29,9 +29,7 @@ public final class PlacementLoop implements AutoCloseable {
     private final ReplicatedLog log;
     private final Attendance attendance;
     private final SourceWatch sources;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-placement").factory());
+    private final ScheduledExecutorService thread;
 
     private final PlacementDecision decision = new PlacementDecision();
     private boolean led;
@@ -40,10 +38,11 @@ public final class PlacementLoop implements AutoCloseable {
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
 
-    public PlacementLoop(ReplicatedLog log, Attendance attendance, SourceWatch sources) {
+    public PlacementLoop(ReplicatedLog log, Attendance attendance, SourceWatch sources, Time time) {
         this.log = log;
         this.attendance = attendance;
         this.sources = sources;
+        this.thread = time.newScheduler("sahkar-placement");
     }
 
     /** Begins to look. */

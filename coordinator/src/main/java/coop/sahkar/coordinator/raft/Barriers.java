@@ -37,7 +37,7 @@ final class Barriers {
      *
      * @throws LogUnavailableException if none could be written in time
      */
-    void pass(int timeoutMillis) {
+    void pass(long timeoutMillis) {
         long mine = asked.incrementAndGet();
         try {
             if (!turn.tryLock(timeoutMillis, TimeUnit.MILLISECONDS)) {

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
-import java.util.concurrent.Executors;
+import coop.sahkar.proto.time.Time;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
@@ -16,16 +16,18 @@ final class Freshness implements AutoCloseable {
     private static final int ASK_MILLIS = 5_000;
 
     private final Runnable ask;
-    private final AtomicLong knownNanos = new AtomicLong(System.nanoTime());
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-freshness").factory());
+    private final AtomicLong knownNanos;
+    private final ScheduledExecutorService thread;
+    private final Time time;
 
     /**
      * @param ask asks a majority, and has {@link #known} called if it answers
      */
-    Freshness(Runnable ask) {
+    Freshness(Runnable ask, Time time) {
         this.ask = ask;
+        this.time = time;
+        this.knownNanos = new AtomicLong(time.nanoTime());
+        this.thread = time.newScheduler("sahkar-freshness");
     }
 
     /** Begins to ask. */
@@ -52,7 +54,7 @@ final class Freshness implements AutoCloseable {
 
     /** For how long the state here may have been outdated. */
     long ageMillis() {
-        return TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - knownNanos.get());
+        return TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - knownNanos.get());
     }
 
     @Override

@@ -11,6 +11,7 @@ import coop.sahkar.coordinator.state.LoggedCommand;
 import coop.sahkar.coordinator.state.Outcome;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Transition;
+import coop.sahkar.proto.time.Time;
 import java.io.File;
 import java.io.FileOutputStream;
 import java.io.IOException;
@@ -118,10 +119,10 @@ final class PoolMachine extends BaseStateMachine {
      * Waits until an entry of the log, which the leader has applied, is applied here, so that
      * whoever reads here next sees it.
      */
-    void awaitApplied(long index, long deadlineNanos) {
+    void awaitApplied(long index, long deadlineNanos, Time realTime) {
         synchronized (progress) {
             while (getLastAppliedTermIndex().getIndex() < index) {
-                long leftNanos = deadlineNanos - System.nanoTime();
+                long leftNanos = deadlineNanos - realTime.nanoTime();
                 if (leftNanos <= 0 || broken.isDone()) {
                     throw new LogUnavailableException(
                             "the change was made, but this coordinator has not heard of it yet: look again in a moment");

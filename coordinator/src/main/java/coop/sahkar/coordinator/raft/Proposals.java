@@ -4,11 +4,11 @@ import coop.sahkar.coordinator.log.CommandCodec;
 import coop.sahkar.coordinator.state.LogBrokenException;
 import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.LoggedCommand;
+import coop.sahkar.proto.time.Time;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.protocol.Message;
@@ -30,7 +30,8 @@ final class Proposals {
 
     /**
      * For how long a command may be sent to another leader, under its id. The state remembers the
-     * ids of more commands than there can be in this time, of which the election took a part.
+     * ids of more commands than there can be in this time, of which the election took a part. That
+     * memory does not grow with the timeout factor, so this window is not stretched.
      */
     private static final int TURNS_MILLIS = 3_000;
 
@@ -41,20 +42,24 @@ final class Proposals {
     private final PoolMachine machine;
     private final CompletableFuture<LogBrokenException> failure;
     private final Supplier<String> leaderId;
+    private final Time realTime;
 
     /**
      * @param failure done when this coordinator's own log has failed for good
      * @param leaderId who leads, as far as this coordinator knows; empty if nobody
+     * @param realTime the clock that Ratis runs on
      */
     Proposals(
             RaftClients clients,
             PoolMachine machine,
             CompletableFuture<LogBrokenException> failure,
-            Supplier<String> leaderId) {
+            Supplier<String> leaderId,
+            Time realTime) {
         this.clients = clients;
         this.machine = machine;
         this.failure = failure;
         this.leaderId = leaderId;
+        this.realTime = realTime;
     }
 
     /**
@@ -65,36 +70,37 @@ final class Proposals {
      */
     RaftClientReply send(LoggedCommand command) {
         Message message = PoolMachine.message(CommandCodec.write(command));
-        long begun = System.nanoTime();
-        long deadline = begun + TimeUnit.MILLISECONDS.toNanos(MOST_MILLIS);
+        long begun = realTime.nanoTime();
+        long timeoutMillis = realTime.stretch(MOST_MILLIS);
+        long deadline = begun + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
         long turnsUntil = begun + TimeUnit.MILLISECONDS.toNanos(TURNS_MILLIS);
         while (true) {
             String leader = leaderId.get();
             RaftClient client = clients.toward(leader);
-            long soonNanos = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(SOON_MILLIS);
+            long soonNanos = realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(SOON_MILLIS);
             try {
                 CompletableFuture<RaftClientReply> sent = client.async().send(message);
                 if (overtaken(sent, leader, turnsUntil)) {
                     continue; // under the same id, so that it takes effect once
                 }
                 RaftClientReply reply =
-                        await(sent, failure, Math.max(1, millisUntil(deadline)), MOST_MILLIS);
-                machine.awaitApplied(reply.getLogIndex(), deadline);
+                        await(sent, failure, Math.max(1, millisUntil(deadline)), timeoutMillis);
+                machine.awaitApplied(reply.getLogIndex(), deadline, realTime);
                 return reply;
             } catch (LogUnavailableException e) {
-                boolean closed = clients.failed(client, e) && System.nanoTime() - soonNanos < 0;
+                boolean closed = clients.failed(client, e) && realTime.nanoTime() - soonNanos < 0;
                 boolean handsOver = e.getCause() instanceof LeaderSteppingDownException;
                 if (millisUntil(deadline) <= 0 || (!closed && !handsOver)) {
                     throw e;
                 }
                 // The leader, or the client, took nothing; it is sent again under the same id.
-                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(AGAIN_MILLIS));
+                realTime.park(AGAIN_MILLIS, TimeUnit.MILLISECONDS);
             }
         }
     }
 
-    private static long millisUntil(long nanos) {
-        return TimeUnit.NANOSECONDS.toMillis(nanos - System.nanoTime());
+    private long millisUntil(long nanos) {
+        return TimeUnit.NANOSECONDS.toMillis(nanos - realTime.nanoTime());
     }
 
     /**
@@ -103,7 +109,7 @@ final class Proposals {
      */
     private boolean overtaken(
             CompletableFuture<RaftClientReply> sent, String leader, long untilNanos) {
-        while (System.nanoTime() - untilNanos < 0) {
+        while (realTime.nanoTime() - untilNanos < 0) {
             try {
                 var _ =
                         CompletableFuture.anyOf(sent, failure)
@@ -125,7 +131,7 @@ final class Proposals {
     }
 
     /** Waits for a reply, or for the end of the log, after which no reply comes. */
-    RaftClientReply await(CompletableFuture<RaftClientReply> future, int timeoutMillis) {
+    RaftClientReply await(CompletableFuture<RaftClientReply> future, long timeoutMillis) {
         return await(future, failure, timeoutMillis, timeoutMillis);
     }
 
@@ -137,7 +143,7 @@ final class Proposals {
             CompletableFuture<RaftClientReply> future,
             CompletableFuture<LogBrokenException> failure,
             long timeoutMillis,
-            int allMillis) {
+            long allMillis) {
         try {
             var _ =
                     CompletableFuture.anyOf(future, failure)

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.util.Collection;
 import java.util.List;
@@ -40,6 +41,7 @@ final class RaftClients implements AutoCloseable {
     private final RaftNode node;
     private final RaftProperties properties;
     private final Parameters parameters;
+    private final Time time;
     private Set<String> met;
     private List<RaftPeer> peers;
     private @Nullable RaftClient before;
@@ -50,10 +52,11 @@ final class RaftClients implements AutoCloseable {
     /**
      * @param parameters how links are encrypted
      */
-    RaftClients(RaftNode node, RaftProperties properties, Parameters parameters) {
+    RaftClients(RaftNode node, RaftProperties properties, Parameters parameters, Time time) {
         this.node = node;
         this.properties = properties;
         this.parameters = parameters;
+        this.time = time;
         RaftPeer self = RaftNode.peer(node.self());
         this.peers = List.of(self);
         this.met = names(peers);
@@ -129,10 +132,12 @@ final class RaftClients implements AutoCloseable {
     /** One for a change of members, which gives up at some time; to be closed after it. */
     RaftClient forChange(Collection<RaftPeer> members) {
         RaftProperties patient = new RaftProperties(properties);
-        RaftClientConfigKeys.Rpc.setRequestTimeout(patient, RaftSettings.millis(CHANGE_MILLIS));
+        RaftClientConfigKeys.Rpc.setRequestTimeout(
+                patient, RaftSettings.millis(time.stretch(CHANGE_MILLIS)));
         RetryPolicy some =
                 RetryPolicies.retryUpToMaximumCountWithFixedSleep(
-                        CHANGE_TRIES, RaftSettings.millis(RETRY_MILLIS));
+                        Math.toIntExact(time.stretch(CHANGE_TRIES)),
+                        RaftSettings.millis(RETRY_MILLIS));
         return build(patient, List.copyOf(members), some);
     }
 
@@ -145,9 +150,9 @@ final class RaftClients implements AutoCloseable {
      * command must not take effect long after its sender was told that it could not be written, nor
      * once more when nobody remembers its id; and what nobody waits for must not pile up.
      */
-    private static RetryPolicy retryForAWhile() {
+    private RetryPolicy retryForAWhile() {
         RetryPolicy again = RetryPolicies.retryForeverWithSleep(RaftSettings.millis(RETRY_MILLIS));
-        TimeDuration most = RaftSettings.millis(Proposals.MOST_MILLIS);
+        TimeDuration most = RaftSettings.millis(time.stretch(Proposals.MOST_MILLIS));
         return RequestTypeDependentRetryPolicy.newBuilder()
                 .setRetryPolicy(TypeCase.WRITE, again)
                 .setTimeout(TypeCase.WRITE, most)

@@ -1,28 +1,33 @@
 package coop.sahkar.coordinator.raft;
 
 import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
+import java.net.Socket;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import org.apache.ratis.client.RaftClient;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
+import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest.Arguments;
 import org.apache.ratis.protocol.SetConfigurationRequest.Mode;
+import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.protocol.exceptions.RaftRetryFailureException;
 import org.apache.ratis.protocol.exceptions.ReconfigurationInProgressException;
 import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.util.NetUtils;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -52,6 +57,7 @@ public final class RaftMembers {
     private final RaftServer server;
     private final RaftClients clients;
     private final Runnable nudge;
+    private final Time realTime;
 
     /**
      * The group as this coordinator knows it.
@@ -80,12 +86,15 @@ public final class RaftMembers {
 
     /**
      * @param nudge has an entry written that changes nothing
+     * @param realTime the clock that Ratis runs on
      */
-    RaftMembers(RaftNode node, RaftServer server, RaftClients clients, Runnable nudge) {
+    RaftMembers(
+            RaftNode node, RaftServer server, RaftClients clients, Runnable nudge, Time realTime) {
         this.node = node;
         this.server = server;
         this.clients = clients;
         this.nudge = nudge;
+        this.realTime = realTime;
     }
 
     /** Whether this coordinator is one of them. */
@@ -199,22 +208,68 @@ public final class RaftMembers {
             return;
         }
         try (RaftClient client = clients.forChange(reached(node, division().getRaftConf()))) {
-            check(client.admin().transferLeadership(to, TRANSFER_MILLIS));
+            check(client.admin().transferLeadership(to, realTime.stretch(TRANSFER_MILLIS)));
         } catch (IOException e) {
             throw failed("the lead could not be handed over", e);
         }
         awaitLeader(to.toString());
     }
 
+    /**
+     * Transfers leadership before a shutdown, if the members that stay can form a quorum. Ratis
+     * ignores closed connections: followers notice a stopped leader only by their election timeout.
+     * This is best effort and delays the shutdown, so its timeouts are not stretched.
+     */
+    void resign() {
+        try {
+            RaftServer.Division division = division();
+            Collection<RaftPeer> all = peers();
+            List<RaftPeer> running =
+                    all.stream()
+                            .filter(peer -> !peer.getId().equals(node.peerId()))
+                            .filter(RaftMembers::acceptsConnections)
+                            .toList();
+            if (2 * running.size() > all.size()) {
+                RaftPeer successor =
+                        Collections.max(
+                                running,
+                                Comparator.comparingLong(
+                                        peer -> committed(division, peer.getId().toString())));
+                check(
+                        server.transferLeadership(
+                                new TransferLeadershipRequest(
+                                        ClientId.randomId(),
+                                        node.peerId(),
+                                        node.group(),
+                                        0,
+                                        successor.getId(),
+                                        TRANSFER_MILLIS)));
+            }
+        } catch (IOException | LogUnavailableException e) {
+            LOG.info("leadership was not transferred before the shutdown: {}", e.getMessage());
+        }
+    }
+
+    private static boolean acceptsConnections(RaftPeer peer) {
+        try (Socket socket = new Socket()) {
+            socket.connect(NetUtils.createSocketAddr(peer.getAddress()), TRANSFER_MILLIS);
+            return true;
+        } catch (IOException _) {
+            return false;
+        }
+    }
+
     private void awaitLeader(String id) {
-        long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(TRANSFER_MILLIS);
+        long end =
+                realTime.nanoTime()
+                        + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(TRANSFER_MILLIS));
         while (!view().leaderId().equals(id)) {
-            if (System.nanoTime() > end) {
+            if (realTime.nanoTime() > end) {
                 throw new LogUnavailableException(
                         id
                                 + " was asked to lead and does not yet; 'sahkar coordinator status' says who does, and it may be asked again");
             }
-            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MILLIS));
+            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
         }
     }
 
@@ -225,10 +280,12 @@ public final class RaftMembers {
                         .setServersInNewConf(next)
                         .setMode(Mode.COMPARE_AND_SET)
                         .build();
-        long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(CHANGE_MILLIS);
+        long end =
+                realTime.nanoTime()
+                        + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(CHANGE_MILLIS));
         try (Nudges _ = new Nudges(nudge)) {
             while (!changed(wanted, end) && !are(next)) {
-                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MILLIS));
+                realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
             }
         }
     }
@@ -242,12 +299,13 @@ public final class RaftMembers {
 
     /** The same as soon as this coordinator has heard of what the leader knows. */
     private boolean soonAre(Collection<RaftPeer> members) {
-        long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(NEWS_MILLIS);
+        long end =
+                realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(NEWS_MILLIS));
         while (!are(members)) {
-            if (System.nanoTime() - end > 0) {
+            if (realTime.nanoTime() - end > 0) {
                 return false;
             }
-            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MILLIS));
+            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
         }
         return true;
     }
@@ -267,7 +325,7 @@ public final class RaftMembers {
             boolean later =
                     root(e) instanceof ReconfigurationInProgressException
                             || root(e) instanceof RaftRetryFailureException;
-            if (later && System.nanoTime() - endNanos < 0) {
+            if (later && realTime.nanoTime() - endNanos < 0) {
                 return false;
             }
             if (soonAre(wanted.getServersInNewConf())) {

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.raft;
 
 import coop.sahkar.coordinator.state.ManifestRules;
+import coop.sahkar.proto.time.Time;
 import java.io.File;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
@@ -30,11 +31,12 @@ final class RaftSettings {
     /** The shortest silence of a leader after which another is elected; the longest is twice it. */
     private static final int ELECTION_LEAST_MILLIS = 400;
 
+    private static final int REQUEST_MILLIS = 3_000;
     private static final int SLOWNESS_MINUTES = 10;
 
     private RaftSettings() {}
 
-    static RaftProperties of(RaftNode node, File directory) {
+    static RaftProperties of(RaftNode node, File directory, Time time) {
         RaftProperties p = new RaftProperties();
         RaftServerConfigKeys.setStorageDir(p, List.of(directory));
         RaftServerConfigKeys.setSleepDeviationThreshold(p, TimeDuration.valueOf(1, TimeUnit.DAYS));
@@ -42,12 +44,18 @@ final class RaftSettings {
         GrpcConfigKeys.Server.setHost(p, node.self().host());
         GrpcConfigKeys.Server.setPort(p, node.self().port());
         GrpcConfigKeys.setMessageSizeMax(p, size(2 * MAX_COMMAND_BYTES));
-        elections(p, node.alone());
+        elections(p, node.alone(), time);
         log(p);
         snapshots(p);
         RaftServerConfigKeys.Read.setOption(p, RaftServerConfigKeys.Read.Option.LINEARIZABLE);
         RaftServerConfigKeys.Read.setLeaderLeaseEnabled(p, false);
-        RaftClientConfigKeys.Rpc.setRequestTimeout(p, millis(3000));
+        RaftServerConfigKeys.Read.setTimeout(
+                p, RaftServerConfigKeys.Read.TIMEOUT_DEFAULT.multiply(time.timeoutFactor()));
+        // The cache that detects repeated requests must outlast the client's retries.
+        RaftServerConfigKeys.RetryCache.setExpiryTime(
+                p,
+                RaftServerConfigKeys.RetryCache.EXPIRY_TIME_DEFAULT.multiply(time.timeoutFactor()));
+        RaftClientConfigKeys.Rpc.setRequestTimeout(p, millis(time.stretch(REQUEST_MILLIS)));
         return p;
     }
 
@@ -57,15 +65,20 @@ final class RaftSettings {
      * have heard of the leader a moment ago, and asks once more; long enough for links between
      * cities and a pause for garbage collection. All members go by the same numbers, also one that
      * is alone as yet; that one only has nobody to wait for when it starts.
+     *
+     * <p>The timeout factor stretches only the upper bound. Ratis sends heartbeats at half of the
+     * lower bound, so stretching that would delay returning followers and make members with a
+     * smaller factor suspect a healthy leader. The upper bound decides when a leader without
+     * replies steps down, and a follower draws each timeout uniformly between the two.
      */
-    private static void elections(RaftProperties p, boolean alone) {
+    private static void elections(RaftProperties p, boolean alone, Time time) {
         RaftServerConfigKeys.Rpc.setTimeoutMin(p, millis(ELECTION_LEAST_MILLIS));
-        RaftServerConfigKeys.Rpc.setTimeoutMax(p, millis(2 * ELECTION_LEAST_MILLIS));
+        RaftServerConfigKeys.Rpc.setTimeoutMax(p, millis(time.stretch(2 * ELECTION_LEAST_MILLIS)));
         RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(p, millis(alone ? 10 : 300));
         RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(p, millis(alone ? 30 : 900));
-        RaftServerConfigKeys.Rpc.setRequestTimeout(p, millis(3000));
+        RaftServerConfigKeys.Rpc.setRequestTimeout(p, millis(time.stretch(REQUEST_MILLIS)));
         RaftServerConfigKeys.Rpc.setSlownessTimeout(
-                p, TimeDuration.valueOf(SLOWNESS_MINUTES, TimeUnit.MINUTES));
+                p, TimeDuration.valueOf(time.stretch(SLOWNESS_MINUTES), TimeUnit.MINUTES));
         RaftServerConfigKeys.LeaderElection.setLeaderStepDownWaitTime(
                 p, TimeDuration.valueOf(10, TimeUnit.SECONDS));
     }

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.raft;
 
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
@@ -18,13 +19,13 @@ import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
 final class RaftTls {
     private RaftTls() {}
 
-    static Parameters parameters(Transport transport) {
+    static Parameters parameters(Transport transport, Time time) {
         Parameters parameters = new Parameters();
-        transport.tls().ifPresent(tls -> encrypt(parameters, tls));
+        transport.tls().ifPresent(tls -> encrypt(parameters, tls, time));
         return parameters;
     }
 
-    private static void encrypt(Parameters parameters, NodeTls tls) {
+    private static void encrypt(Parameters parameters, NodeTls tls, Time time) {
         GrpcTlsConfig both =
                 new GrpcTlsConfig(tls.keyManager(), tls.trust(PeerRule.COORDINATOR), true);
         GrpcConfigKeys.TLS.setConf(parameters, both);
@@ -36,7 +37,9 @@ final class RaftTls {
                 parameters,
                 (builder, _) ->
                         builder.sslContext(serving)
-                                .handshakeTimeout(NodeTls.HANDSHAKE_MILLIS, TimeUnit.MILLISECONDS));
+                                .handshakeTimeout(
+                                        time.stretch(NodeTls.HANDSHAKE_MILLIS),
+                                        TimeUnit.MILLISECONDS));
     }
 
     /** Ratis itself would take older protocols, and waits for handshakes for minutes. */

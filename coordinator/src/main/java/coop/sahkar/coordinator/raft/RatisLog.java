@@ -12,18 +12,18 @@ import coop.sahkar.coordinator.state.LoggedCommand;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.ReplicatedLog;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import java.io.File;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
+import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.Parameters;
@@ -39,7 +39,12 @@ import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The replicated log on Apache Ratis: one node or several, the same code. */
+/**
+ * The replicated log on Apache Ratis: one node or several, the same code.
+ *
+ * <p>Ratis runs on the system clock, so every wait for it does too, stretched by the timeout
+ * factor. Only the age of the state follows the injected clock.
+ */
 public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(RatisLog.class);
 
@@ -58,7 +63,9 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private final Supplier<CommandId> ids;
     private final CompletableFuture<LogBrokenException> failure = new CompletableFuture<>();
     private final Barriers barriers = new Barriers(this::barrier);
-    private final Freshness freshness = new Freshness(this::ask);
+    private final Freshness freshness;
+    private final Time time;
+    private final Time realTime;
     private volatile boolean closing;
 
     private RatisLog(
@@ -68,14 +75,18 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             Path directory,
             RaftProperties properties,
             Parameters parameters,
-            Supplier<CommandId> ids) {
+            Supplier<CommandId> ids,
+            Time time) {
         this.node = node;
+        this.time = time;
+        this.realTime = Time.system(time.timeoutFactor());
+        this.freshness = new Freshness(this::ask, time);
         this.directory = directory;
         this.server = server;
         this.machine = machine;
         this.ids = ids;
-        this.clients = new RaftClients(node, properties, parameters);
-        this.proposals = new Proposals(clients, machine, failure, this::leaderId);
+        this.clients = new RaftClients(node, properties, parameters, time);
+        this.proposals = new Proposals(clients, machine, failure, this::leaderId, realTime);
         machine.onMembers(this::meetMembers);
         meetMembers();
         var _ =
@@ -119,8 +130,9 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             Path directory,
             Supplier<CommandId> ids,
             int timeoutMillis,
-            Transport transport) {
-        RatisLog log = open(node, directory, ids, transport);
+            Transport transport,
+            Time time) {
+        RatisLog log = open(node, directory, ids, transport, time);
         try {
             log.catchUp(timeoutMillis);
             return log;
@@ -138,8 +150,12 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
      * @throws LogUnavailableException in a sentence, when it cannot
      */
     public static RatisLog open(
-            RaftNode node, Path directory, Supplier<CommandId> ids, Transport transport) {
-        return open(node, directory, ids, transport, PoolState.EMPTY);
+            RaftNode node,
+            Path directory,
+            Supplier<CommandId> ids,
+            Transport transport,
+            Time time) {
+        return open(node, directory, ids, transport, PoolState.EMPTY, time);
     }
 
     private static RatisLog open(
@@ -147,12 +163,14 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             Path directory,
             Supplier<CommandId> ids,
             Transport transport,
-            PoolState first) {
-        RaftProperties properties = RaftSettings.of(node, directory.toFile());
-        Parameters parameters = RaftTls.parameters(transport);
+            PoolState first,
+            Time time) {
+        RaftProperties properties = RaftSettings.of(node, directory.toFile(), time);
+        Parameters parameters = RaftTls.parameters(transport, time);
         PoolMachine machine = new PoolMachine(first);
         RaftServer server = serve(node, directory.toFile(), properties, parameters, machine);
-        RatisLog log = new RatisLog(node, server, machine, directory, properties, parameters, ids);
+        RatisLog log =
+                new RatisLog(node, server, machine, directory, properties, parameters, ids, time);
         log.freshness.start();
         return log;
     }
@@ -169,9 +187,10 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             Path directory,
             Supplier<CommandId> ids,
             PoolState state,
-            int timeoutMillis)
+            int timeoutMillis,
+            Time time)
             throws IOException {
-        RatisLog begun = open(node, directory, ids, Transport.OPEN, state);
+        RatisLog begun = open(node, directory, ids, Transport.OPEN, state, time);
         try (begun) {
             begun.catchUp(timeoutMillis);
             begun.awaitFirstEntry(timeoutMillis);
@@ -184,7 +203,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
                 Files.delete(segment);
             }
         }
-        try (RatisLog log = open(node, directory, ids, Transport.OPEN)) {
+        try (RatisLog log = open(node, directory, ids, Transport.OPEN, time)) {
             log.catchUp(timeoutMillis);
             if (!Arrays.equals(SnapshotCodec.write(log.state()), SnapshotCodec.write(state))) {
                 throw new LogUnavailableException(
@@ -195,12 +214,13 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     /** A snapshot needs an entry that it comes behind; reads are answered a moment before. */
     private void awaitFirstEntry(int timeoutMillis) {
-        long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
+        long deadline =
+                realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(time.stretch(timeoutMillis));
         while (machine.getLastAppliedTermIndex().getIndex() < 0) {
-            if (System.nanoTime() > deadline) {
+            if (realTime.nanoTime() > deadline) {
                 throw new LogUnavailableException("the new log was not begun: try again");
             }
-            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MILLIS));
+            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
         }
     }
 
@@ -220,7 +240,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     /** The coordinators that share this log. */
     public RaftMembers members() {
-        return new RaftMembers(node, server, clients, this::latest);
+        return new RaftMembers(node, server, clients, this::latest, realTime);
     }
 
     private static RaftServer serve(
@@ -266,7 +286,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     private static void refuseTakenPort(RaftNode node) {
         RaftNode.Address self = node.self();
-        try (ServerSocket probe = new ServerSocket()) {
+        // The probe must not listen: a process forked meanwhile would briefly keep the port taken.
+        try (Socket probe = new Socket()) {
             probe.setReuseAddress(true);
             probe.bind(new InetSocketAddress(self.host(), self.port()));
         } catch (IOException e) {
@@ -301,6 +322,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
      * then. In the second after another leader was elected it may miss the newest; see {@link
      * #latest}.
      *
+     * @param timeoutMillis is stretched by the timeout factor
      * @throws LogUnavailableException in a sentence, if it takes longer, or the disk takes nothing
      */
     public void catchUp(int timeoutMillis) {
@@ -313,8 +335,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
      * @param useless done with the sentence that says why
      */
     public void catchUp(int timeoutMillis, CompletableFuture<String> useless) {
-        long began = System.nanoTime();
-        long deadline = began + TimeUnit.MILLISECONDS.toNanos(timeoutMillis);
+        long began = realTime.nanoTime();
+        long deadline = began + TimeUnit.MILLISECONDS.toNanos(time.stretch(timeoutMillis));
         long probeAt = began + TimeUnit.MILLISECONDS.toNanos(PROBE_MILLIS);
         while (true) {
             if (failure.isDone()) {
@@ -323,45 +345,44 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             if (useless.isDone()) {
                 throw new LogUnavailableException(useless.join());
             }
-            long leftMillis = TimeUnit.NANOSECONDS.toMillis(deadline - System.nanoTime());
+            long leftMillis = TimeUnit.NANOSECONDS.toMillis(deadline - realTime.nanoTime());
             if (leftMillis <= 0) {
                 throw new LogUnavailableException(
                         ("no majority of the coordinators could be reached in %d s: start "
                                         + "the others, or check the peers' addresses")
-                                .formatted(timeoutMillis / 1000));
+                                .formatted(time.stretch(timeoutMillis) / 1000));
             }
-            if (System.nanoTime() - probeAt > 0) {
+            if (realTime.nanoTime() - probeAt > 0) {
                 refuseUnwritable(directory);
-                probeAt = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(PROBE_MILLIS);
+                probeAt = realTime.nanoTime() + TimeUnit.MILLISECONDS.toNanos(PROBE_MILLIS);
             }
             if (leaderId().isEmpty() || !members().hasSelf()) {
-                LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MILLIS));
-            } else if (readThrough((int) leftMillis)) {
+                realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
+            } else if (readThrough(Math.min(leftMillis, READ_MILLIS))) {
                 return;
             }
         }
     }
 
-    private boolean readThrough(int timeoutMillis) {
-        long begunNanos = System.nanoTime();
+    private boolean readThrough(long timeoutMillis) {
+        long begunNanos = time.nanoTime();
         try {
             meetMembers();
-            int most = Math.min(timeoutMillis, READ_MILLIS);
             proposals.await(
                     clients.now().async().sendReadOnlyUnordered(Message.EMPTY, node.peerId()),
-                    most);
+                    timeoutMillis);
             freshness.known(begunNanos);
             return true;
         } catch (LogUnavailableException e) {
             LOG.debug("the log is not ready yet", e);
-            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(LOOK_MILLIS));
+            realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
             return false;
         }
     }
 
     @Override
     public Optional<Refusal> propose(Command command) {
-        long begunNanos = System.nanoTime();
+        long begunNanos = time.nanoTime();
         RaftClientReply reply = proposals.send(new LoggedCommand(ids.get(), command));
         freshness.known(begunNanos);
         return Optional.ofNullable(
@@ -370,7 +391,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     @Override
     public PoolState latest() {
-        barriers.pass(Proposals.MOST_MILLIS);
+        barriers.pass(time.stretch(Proposals.MOST_MILLIS));
         return state();
     }
 
@@ -384,7 +405,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     private void ask() {
         if (!failure.isDone() && !leaderId().isEmpty() && members().hasSelf()) {
-            readThrough(READ_MILLIS);
+            readThrough(time.stretch(READ_MILLIS));
         }
     }
 
@@ -439,6 +460,15 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     @Override
     public void close() {
+        closing = true;
+        if (time.timeoutFactor() > 1 && leads()) {
+            members().resign(); // the others would wait for a stretched election timeout
+        }
+        stop();
+    }
+
+    /** Stops this node without transferring leadership. */
+    void stop() {
         closing = true;
         freshness.close();
         clients.close();

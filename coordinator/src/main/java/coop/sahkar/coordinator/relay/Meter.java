@@ -21,7 +21,7 @@ final class Meter {
     /**
      * A piece passes.
      *
-     * @param nowNanos as {@link System#nanoTime}
+     * @param nowNanos monotonic time
      * @return how long to wait before the next, in nanoseconds; 0 for not at all
      */
     synchronized long passed(int bytes, int bytesPerSecond, long nowNanos) {

@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.relay;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.ArrayList;
@@ -10,12 +11,10 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.IntSupplier;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -48,25 +47,22 @@ public final class RelayDesk implements AutoCloseable {
     private final String address;
     private final LeaseTable leases;
     private final IntSupplier bytesPerSecond;
-    private final LongSupplier nanoClock;
+    private final Time time;
     private final Tunnel.Desk rules = new Rules();
-    private final ScheduledExecutorService timer =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-relay").factory());
+    private final ScheduledExecutorService timer;
     private final Map<String, RelayedWorker> workers = new LinkedHashMap<>(); // guarded by this
     private long nextCall = 1; // guarded by this
 
     /**
      * @param address where workers reach this coordinator, {@code host:port}; empty: it can't relay
      * @param bytesPerSecond the policy's rate for one worker
-     * @param nanoClock as {@link System#nanoTime}
      */
-    public RelayDesk(
-            String address, LeaseTable leases, IntSupplier bytesPerSecond, LongSupplier nanoClock) {
+    public RelayDesk(String address, LeaseTable leases, IntSupplier bytesPerSecond, Time time) {
         this.address = address;
         this.leases = leases;
         this.bytesPerSecond = bytesPerSecond;
-        this.nanoClock = nanoClock;
+        this.time = time;
+        this.timer = time.newScheduler("sahkar-relay");
         long sweep = RelayLimits.SWEEP_MILLIS;
         var _ = timer.scheduleWithFixedDelay(this::sweep, sweep, sweep, TimeUnit.MILLISECONDS);
     }
@@ -156,10 +152,10 @@ public final class RelayDesk implements AutoCloseable {
             line = worker.line;
         }
         end.joins(tunnel);
-        line.announce(call);
         later(
                 () -> unanswered(target, call),
-                TimeUnit.MILLISECONDS.toNanos(RelayLimits.ANSWER_MILLIS));
+                TimeUnit.MILLISECONDS.toNanos(time.stretch(RelayLimits.ANSWER_MILLIS)));
+        line.announce(call);
         return new Connection.Made();
     }
 
@@ -174,7 +170,7 @@ public final class RelayDesk implements AutoCloseable {
                     Problem.of(
                             Problem.Kind.WORKER_LOST,
                             "Worker %s did not take a relayed call within %d ms."
-                                    .formatted(target, RelayLimits.ANSWER_MILLIS)));
+                                    .formatted(target, time.stretch(RelayLimits.ANSWER_MILLIS))));
         }
     }
 
@@ -230,7 +226,8 @@ public final class RelayDesk implements AutoCloseable {
 
     private void sweep() {
         long oldest =
-                nanoClock.getAsLong() - TimeUnit.MILLISECONDS.toNanos(RelayLimits.IDLE_MILLIS);
+                time.nanoTime()
+                        - TimeUnit.MILLISECONDS.toNanos(time.stretch(RelayLimits.IDLE_MILLIS));
         for (Tunnel tunnel : tunnels()) {
             if (tunnel.idleSince(oldest)) {
                 tunnel.end(Problem.of(Problem.Kind.WORKER_LOST, "A relayed connection was idle."));
@@ -279,7 +276,7 @@ public final class RelayDesk implements AutoCloseable {
     private final class Rules implements Tunnel.Desk {
         @Override
         public long nanoTime() {
-            return nanoClock.getAsLong();
+            return time.nanoTime();
         }
 
         @Override
@@ -292,7 +289,7 @@ public final class RelayDesk implements AutoCloseable {
                 return 0;
             }
             worker.bytes.add(bytes);
-            return worker.meter.passed(bytes, bytesPerSecond.getAsInt(), nanoClock.getAsLong());
+            return worker.meter.passed(bytes, bytesPerSecond.getAsInt(), time.nanoTime());
         }
 
         @Override

@@ -5,8 +5,8 @@ import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.ReplicatedLog;
 import coop.sahkar.governance.ledger.UsageBatch;
+import coop.sahkar.proto.time.Time;
 import java.util.Optional;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -29,21 +29,27 @@ public final class UsageLoop implements AutoCloseable {
     private final ReplicatedLog log;
     private final UsageBook book;
     private final LongSupplier unixMillis;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(
-                    Thread.ofPlatform().daemon().name("sahkar-usage").factory());
-    private long writtenNanos = System.nanoTime();
+    private final ScheduledExecutorService thread;
+    private final Time time;
+    private long writtenNanos;
 
     /**
      * @param coordinator this coordinator's id
      * @param unixMillis the time that batches bear
      */
     public UsageLoop(
-            String coordinator, ReplicatedLog log, UsageBook book, LongSupplier unixMillis) {
+            String coordinator,
+            ReplicatedLog log,
+            UsageBook book,
+            LongSupplier unixMillis,
+            Time time) {
         this.coordinator = coordinator;
         this.log = log;
         this.book = book;
         this.unixMillis = unixMillis;
+        this.time = time;
+        this.writtenNanos = time.nanoTime();
+        this.thread = time.newScheduler("sahkar-usage");
     }
 
     /** Begins. */
@@ -54,9 +60,9 @@ public final class UsageLoop implements AutoCloseable {
     }
 
     private void look() {
-        long sinceMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - writtenNanos);
+        long sinceMillis = TimeUnit.NANOSECONDS.toMillis(time.nanoTime() - writtenNanos);
         if (sinceMillis >= pauseMillis(log.state().policy().ledger().usageIntervalMillis())) {
-            writtenNanos = System.nanoTime();
+            writtenNanos = time.nanoTime();
             write();
         }
     }

@@ -7,14 +7,20 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorException;
 import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.Restore;
 import coop.sahkar.coordinator.Surroundings;
+import coop.sahkar.coordinator.accounts.AccountDesk;
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.RemovedException;
+import coop.sahkar.governance.Role;
+import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ClusterGrpc;
@@ -22,8 +28,11 @@ import coop.sahkar.proto.v1.GroupMember;
 import coop.sahkar.proto.v1.GroupReply;
 import coop.sahkar.proto.v1.RemoveRequest;
 import coop.sahkar.proto.v1.TransferRequest;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
+import java.net.InetAddress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -39,10 +48,12 @@ import org.junit.jupiter.api.io.TempDir;
 /** Coordinators with their gateways, one beside the other in this process. */
 @Order(1)
 class GroupTest {
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
 
     @TempDir private Path directory;
     private final SortedMap<String, Node> nodes = new TreeMap<>();
+
+    /** A removed member learns of its removal when its election timeout expires. */
+    private Time time = Fixtures.ELECTION_TIME;
 
     private record Node(Coordinator coordinator, Gateway gateway) implements AutoCloseable {
         String address() {
@@ -66,28 +77,24 @@ class GroupTest {
         start("a", "");
         start("b", node("a").address());
         start("c", node("b").address());
-        await().atMost(PATIENCE).untilAsserted(this::allKnowEachOther);
+        await().untilAsserted(this::allKnowEachOther);
         assertThatThrownBy(() -> open("b", directory.resolve("other"), node("a").address()))
                 .isInstanceOf(CoordinatorException.class)
                 .hasMessageContaining("choose another --id");
 
         TransferRequest toB = TransferRequest.newBuilder().setId("b").build();
-        await("a hand-over for which the machine has time")
-                .atMost(PATIENCE)
-                .ignoreExceptions()
-                .until(() -> ask("c", stub -> stub.transfer(toB)).getLeaderId().equals("b"));
+        assertThat(ask("c", stub -> stub.transfer(toB)).getLeaderId()).isEqualTo("b");
 
         stop("b");
-        await().atMost(PATIENCE).until(() -> List.of("a", "c").contains(leader("a")));
+        await().until(() -> List.of("a", "c").contains(leader("a")));
         start("b", "");
         assertThat(members("b")).containsExactly("a", "b", "c");
 
         String leader = leader("a");
         String other = leader.equals("a") ? "c" : "a";
         ask(other, stub -> stub.remove(RemoveRequest.newBuilder().setId(leader).build()));
-        await().atMost(PATIENCE).until(() -> node(leader).coordinator().removed().isDone());
-        await().atMost(PATIENCE)
-                .until(() -> !known(other).containsKey(leader) && known(other).size() == 2);
+        await().until(() -> node(leader).coordinator().removed().isDone());
+        await().until(() -> !known(other).containsKey(leader) && known(other).size() == 2);
         assertThat(members(other)).doesNotContain(leader).hasSize(2);
 
         isToldElsewhereAsItsOperatorWants(other);
@@ -100,17 +107,54 @@ class GroupTest {
         restoresTo(other);
     }
 
+    @Test
+    void aGroupWithStretchedTimeoutsChangesLeadersOnAPausedClock() {
+        try (ManualTime manual = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR)) {
+            time = manual.resume();
+            start("a", "");
+            start("b", node("a").address());
+            start("c", node("b").address());
+            await().untilAsserted(this::allKnowEachOther);
+            manual.pause();
+            TransferRequest toB = TransferRequest.newBuilder().setId("b").build();
+            assertThat(ask("c", stub -> stub.transfer(toB)).getLeaderId()).isEqualTo("b");
+            everyMemberWrites("transferred");
+
+            stop("b");
+            assertThat(List.of(leader("a"), leader("c"))).containsAnyOf("a", "c");
+            everyMemberWrites("stopped");
+            manual.jump(Duration.ofDays(1));
+            for (Node node : nodes.values()) {
+                Doorkeeper doorkeeper = node.coordinator().gate().doorkeeper();
+                assertThat(doorkeeper.identify(null, null, InetAddress.getLoopbackAddress()))
+                        .isInstanceOf(Doorkeeper.Entry.Known.class);
+            }
+            start("b", "");
+            everyMemberWrites("returned");
+        }
+    }
+
+    private void everyMemberWrites(String step) {
+        Caller operator = new Caller("op", "op", true, Role.OPERATOR, Tier.unlimited("member"));
+        nodes.forEach((id, node) -> {
+            AccountDesk desk = node.coordinator().gate().desk();
+            desk.create(operator, step + "-" + id, "", "", "");
+            assertThat(desk.keys(operator))
+                    .anyMatch(key -> key.account().name().equals(step + "-" + id));
+        });
+    }
+
     private void isToldElsewhereAsItsOperatorWants(String id) {
         Coordinator coordinator = node(id).coordinator();
         coordinator.announce("10.0.0.7:7311");
-        await().atMost(PATIENCE).until(() -> gateway(id).equals("10.0.0.7:7311"));
+        await().until(() -> gateway(id).equals("10.0.0.7:7311"));
         coordinator.announce(node(id).address(), true);
-        await().atMost(PATIENCE).until(() -> gateway(id).equals(node(id).address()));
+        await().until(() -> gateway(id).equals(node(id).address()));
     }
 
     private void aRemovedOneThatWasAwayHearsOfIt(String through) {
         start("d", node(through).address());
-        await().atMost(PATIENCE).until(() -> known("d").size() == 3);
+        await().until(() -> known("d").size() == 3);
         stop("d");
         ask(through, stub -> stub.remove(RemoveRequest.newBuilder().setId("d").build()));
         assertThatThrownBy(() -> open("d", directory.resolve("d"), ""))
@@ -127,12 +171,12 @@ class GroupTest {
     private void restoresTo(String source) {
         byte[] backup = PoolBackup.write(node(source).coordinator().pool().state());
         Path target = directory.resolve("restored");
-        Restore.into(target, "r", backup);
-        assertThatThrownBy(() -> Restore.into(target, "r", backup))
+        Restore.into(target, "r", backup, time);
+        assertThatThrownBy(() -> Restore.into(target, "r", backup, time))
                 .hasMessageContaining("is not empty");
         byte[] torn = backup.clone();
         torn[torn.length - 1]++;
-        assertThatThrownBy(() -> Restore.into(directory.resolve("torn"), "r", torn))
+        assertThatThrownBy(() -> Restore.into(directory.resolve("torn"), "r", torn, time))
                 .hasMessageContaining("damaged");
         try (Node restored = open("r", target, "")) {
             var before = node(source).coordinator().pool().state();
@@ -161,12 +205,12 @@ class GroupTest {
     }
 
     private List<String> members(String id) {
-        return new GroupDoor(node(id).address(), Transport.OPEN)
+        return new GroupDoor(node(id).address(), Transport.OPEN, time)
                 .group().getMembersList().stream().map(GroupMember::getId).toList();
     }
 
     private String leader(String id) {
-        return new GroupDoor(node(id).address(), Transport.OPEN).group().getLeaderId();
+        return new GroupDoor(node(id).address(), Transport.OPEN, time).group().getLeaderId();
     }
 
     private GroupReply ask(
@@ -197,15 +241,14 @@ class GroupTest {
         nodes.remove(id);
     }
 
-    private static Node open(String id, Path data, String joinThrough) {
+    private Node open(String id, Path data, String joinThrough) {
         Optional<Surroundings> before = Surroundings.read(data);
         int port = before.map(b -> Integer.parseInt(b.raft().replaceFirst(".*:", ""))).orElse(0);
         CoordinatorOptions options =
                 CoordinatorOptions.single(id, data).withRaft("127.0.0.1", port);
         Coordinator coordinator =
                 Coordinator.start(
-                        joinThrough.isEmpty() ? options : options.joining(joinThrough),
-                        Time.system());
+                        joinThrough.isEmpty() ? options : options.joining(joinThrough), time);
         Gateway gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));
         coordinator.announce("127.0.0.1:" + gateway.port());
         return new Node(coordinator, gateway);

@@ -1,18 +1,19 @@
 package coop.sahkar.coordinator.control;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.ReachGrpc;
 import coop.sahkar.proto.v1.WhoReply;
 import coop.sahkar.proto.v1.WhoRequest;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.StreamObserver;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -23,9 +24,9 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 class DialBackTest {
-    private static final Duration SOON = Duration.ofMinutes(5);
 
-    private final DialBack dialBack = new DialBack(Transport.OPEN);
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+    private final DialBack dialBack = new DialBack(Transport.OPEN, time);
     private final AtomicBoolean wanted = new AtomicBoolean(true);
     private final List<Optional<String>> verdicts = new CopyOnWriteArrayList<>();
     private @Nullable Server server;
@@ -43,25 +44,31 @@ class DialBackTest {
 
     @Test
     void aWorkerThatWasNotFoundIsFoundLater() throws Exception {
-        int port = FreePort.pick();
-        Thread thread = dial("w", port);
-        await().atMost(SOON).until(() -> !verdicts.isEmpty());
-        assertThat(verdicts.getFirst()).get().asString().contains("nobody answers");
-        serve("w", port);
-        assertThat(thread.join(SOON)).isTrue();
+        Thread thread;
+        try (Socket refusing = new Socket()) {
+            refusing.setReuseAddress(true);
+            refusing.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
+            thread = dial("w", refusing.getLocalPort());
+            time.awaitSleepers(1);
+            assertThat(verdicts.getFirst()).get().asString().contains("nobody answers");
+            serve("w", refusing.getLocalPort());
+        }
+        time.advance(Duration.ofMillis(DialBack.PAUSE_MILLIS - 1));
+        assertThat(verdicts).hasSize(1);
+        time.advance(Duration.ofMillis(1));
+        assertThat(thread.join(TestDefaults.HANG)).isTrue();
         assertThat(verdicts.getLast()).isEmpty();
         assertThat(verdicts.stream().filter(Optional::isEmpty)).hasSize(1);
     }
 
     @Test
     void nobodyIsDialledInVainForEver() throws Exception {
-        int port = FreePort.pick();
-        serve("somebody-else", port);
-        Thread thread = dial("w", port);
-        await().atMost(SOON).until(() -> !verdicts.isEmpty());
+        Thread thread = dial("w", serve("somebody-else", 0));
+        time.awaitSleepers(1);
         assertThat(verdicts.getFirst()).get().asString().contains("another worker answers");
         wanted.set(false);
-        assertThat(thread.join(SOON)).isTrue();
+        time.advance(Duration.ofMillis(DialBack.PAUSE_MILLIS));
+        assertThat(thread.join(TestDefaults.HANG)).isTrue();
         assertThat(verdicts).allMatch(Optional::isPresent);
     }
 
@@ -74,13 +81,14 @@ class DialBackTest {
         return thread;
     }
 
-    private void serve(String workerId, int port) throws Exception {
+    private int serve(String workerId, int port) throws Exception {
         server =
                 NettyServerBuilder.forAddress(
                                 new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
                         .addService(new Here(workerId))
                         .build()
                         .start();
+        return server.getPort();
     }
 
     private static final class Here extends ReachGrpc.ReachImplBase {

@@ -34,10 +34,14 @@ import coop.sahkar.proto.v1.RelayChunk;
 import coop.sahkar.proto.v1.RelayDial;
 import coop.sahkar.proto.v1.RelayGrpc;
 import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
 import io.grpc.ManagedChannel;
 import io.grpc.Status;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.stub.StreamObserver;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.security.KeyPair;
 import java.security.KeyPairGenerator;
 import java.security.NoSuchAlgorithmException;
@@ -60,14 +64,13 @@ import org.junit.jupiter.api.Test;
 @Order(1)
 class RelayServiceTest {
     private static final long NOW = 1_000_000;
-    private static final Duration SOON = Duration.ofMinutes(5);
 
     private final KeyPair keys = newKeys();
     private final RelayTokens tokens = new RelayTokens(new Secret(new byte[32]));
     private final LeaseTable leases = new LeaseTable(0);
     private volatile int bytesPerSecond = 1 << 30;
-    private final RelayDesk desk =
-            new RelayDesk("c.test:7311", leases, () -> bytesPerSecond, System::nanoTime);
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+    private final RelayDesk desk = new RelayDesk("c.test:7311", leases, () -> bytesPerSecond, time);
     private final List<ManagedChannel> channels = new ArrayList<>();
     private Server server = Server.builder().service("/", (_, _) -> null).build();
 
@@ -92,7 +95,7 @@ class RelayServiceTest {
         }
 
         long next() throws InterruptedException {
-            Long call = calls.poll(SOON.toSeconds(), TimeUnit.SECONDS);
+            Long call = calls.poll(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
             assertThat(call).as("a call").isNotNull();
             return call;
         }
@@ -140,7 +143,7 @@ class RelayServiceTest {
                         () -> NOW);
         server =
                 Server.builder()
-                        .http(0)
+                        .http(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
                         .requestTimeoutMillis(0)
                         .maxRequestLength(0)
                         .gracefulShutdownTimeoutMillis(0, 0)
@@ -160,7 +163,7 @@ class RelayServiceTest {
     void stop() {
         channels.forEach(ManagedChannel::shutdownNow);
         desk.close();
-        server.stop().join();
+        var _ = server.stop(); // closes the port at once, then idles for Netty's 2 s quiet period
     }
 
     private static KeyPair newKeys() {
@@ -189,7 +192,7 @@ class RelayServiceTest {
                                 .setToken(token(worker))
                                 .build(),
                         line);
-        await().atMost(SOON).until(() -> line.end.get() != null || !endpoint(worker).isEmpty());
+        await().until(() -> line.end.get() != null || !endpoint(worker).isEmpty());
         return line;
     }
 
@@ -252,7 +255,7 @@ class RelayServiceTest {
     }
 
     private static void assertEnds(RelayParty party, String how) {
-        await().atMost(SOON).until(() -> party.end != null);
+        await().until(() -> party.end != null);
         assertThat(party.refusal()).contains(how);
     }
 
@@ -266,8 +269,8 @@ class RelayServiceTest {
         caller.say("and after");
         called.say("heard");
 
-        await().atMost(SOON).until(() -> called.text().equals("before it is taken, and after"));
-        await().atMost(SOON).until(() -> caller.text().equals("heard"));
+        await().until(() -> called.text().equals("before it is taken, and after"));
+        await().until(() -> caller.text().equals("heard"));
         assertThat(desk.bytes("b")).isEqualTo(34);
         assertThat(desk.bytes("a")).isZero();
 
@@ -279,7 +282,7 @@ class RelayServiceTest {
         RelayParty again = dial(dialling("a", "b"));
         RelayParty calledAgain = answer("b", line.next(), true);
         again.say("x");
-        await().atMost(SOON).until(() -> calledAgain.text().equals("x"));
+        await().until(() -> calledAgain.text().equals("x"));
         again.call().cancel("the caller died", null);
         assertEnds(calledAgain, "OK");
     }
@@ -317,7 +320,7 @@ class RelayServiceTest {
         assertEnds(answer("c", call, true), "Nobody waits for call");
         RelayParty called = answer("b", call, true);
         caller.say("x");
-        await().atMost(SOON).until(() -> called.text().equals("x"));
+        await().until(() -> called.text().equals("x"));
         assertEnds(answer("b", call, true), "Nobody waits for call");
     }
 
@@ -342,7 +345,7 @@ class RelayServiceTest {
         assertThat(victim.heard).isEmpty();
 
         good.say("still here");
-        await().atMost(SOON).until(() -> called.text().equals("still here"));
+        await().until(() -> called.text().equals("still here"));
     }
 
     @Test
@@ -351,16 +354,21 @@ class RelayServiceTest {
         Line line = attach("b");
         RelayParty caller = dial(dialling("a", "b"));
         RelayParty called = answer("b", line.next(), true);
-        long begun = System.nanoTime();
         ByteString piece = ByteString.copyFrom(new byte[8 * 1024]);
         for (int i = 0; i < 64; i++) {
             caller.send(piece);
         }
 
-        await().atMost(SOON).until(() -> called.heardBytes.get() >= 160 * 1024);
-        double seconds = (System.nanoTime() - begun) / 1e9;
-        assertThat(called.heardBytes.get())
-                .isLessThanOrEqualTo((long) (64 * 1024 * (seconds + 0.25)) + piece.size());
+        // The burst is 250 ms of the rate, two pieces. After that, a piece passes every 125 ms.
+        for (int pieces = 3; pieces <= 20; pieces++) {
+            long bytes = (long) pieces * piece.size();
+            time.awaitScheduled(3); // the idle sweep, the answer timeout and the next piece
+            await().pollInterval(Duration.ofMillis(1))
+                    .until(() -> called.heardBytes.get() == bytes);
+            time.advance(Duration.ofMillis(124));
+            assertThat(desk.bytes("b")).isEqualTo(bytes);
+            time.advance(Duration.ofMillis(1));
+        }
     }
 
     @Test
@@ -371,32 +379,33 @@ class RelayServiceTest {
         RelayParty other = dial(dialling("a", "b"));
         RelayParty awake = answer("b", line.next(), true);
         ByteString piece = ByteString.copyFrom(new byte[Limits.MAX_RELAY_CHUNK_BYTES]);
-        long limit = System.nanoTime() + TimeUnit.SECONDS.toNanos(2);
         int sent = 0;
-        while (System.nanoTime() < limit && sent < 1000) {
-            if (caller.call().isReady()) {
+        // Each round trip through the other tunnel gives the relay the time to take more.
+        for (int round = 1; round <= 200; round++) {
+            for (; caller.call().isReady() && sent < 1000; sent++) {
                 caller.send(piece);
-                sent++;
-            } else {
-                Thread.onSpinWait();
             }
+            other.say("x");
+            long bytes = round;
+            await().pollInterval(Duration.ofMillis(1)).until(() -> awake.heardBytes.get() == bytes);
         }
-
         assertThat(sent).as("pieces of 64 KiB taken from the caller").isLessThan(100);
         assertThat(asleep.end).isNull();
-        other.say("x");
-        await().atMost(SOON).until(() -> awake.text().equals("x"));
     }
 
     @Test
     void aCallThatNobodyTakesEnds() throws Exception {
         Line line = attach("b");
+        dial(dialling("a", "b"));
+        long call = line.next();
         RelayParty unheard = dial(dialling("a", "b"));
         line.next();
+        time.advance(Duration.ofMillis(time.stretch(5_000) - 1));
+        assertThat(desk.answer("b", call, new SilentEnd())).isEqualTo(new Connection.Made());
+        time.advance(Duration.ofMillis(1));
         assertEnds(unheard, "did not take a relayed call");
     }
 
-    /** The others are taken: calls that wait would end while a busy machine makes the rest. */
     @Test
     void oneCallTooManyIsRefused() throws Exception {
         Line line = attach("b");
@@ -425,7 +434,7 @@ class RelayServiceTest {
                                 .setToken(token("b"))
                                 .build(),
                         line);
-        await().atMost(SOON).until(() -> !endpoint("b").isEmpty());
+        await().until(() -> !endpoint("b").isEmpty());
         RelayParty caller = dial(dialling("a", "b"));
         line.next();
         channel.shutdownNow();
@@ -438,7 +447,7 @@ class RelayServiceTest {
     void aNewerLineTakesThePlaceOfTheOlder() throws Exception {
         Line older = attach("b");
         Line newer = attach("b");
-        await().atMost(SOON).until(() -> older.end.get() != null);
+        await().until(() -> older.end.get() != null);
         dial(dialling("a", "b"));
 
         newer.next();

@@ -10,14 +10,13 @@ import coop.sahkar.coordinator.raft.LogLife;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
-import coop.sahkar.proto.time.Time;
+import coop.sahkar.testing.TestDefaults;
 import java.nio.file.Path;
 import java.util.List;
 
 /** What coordinators do with files beside their log, as programs for {@link Stepwise}. */
 final class CoordinatorLives {
     static final String BACKUP = "pool.backup";
-    private static final int START_MILLIS = 60_000;
     private static final Caller OPERATOR =
             new Caller("op", "op", true, Role.OPERATOR, Tier.unlimited("member"));
 
@@ -67,14 +66,13 @@ final class CoordinatorLives {
     }
 
     static void restore(Path folder) {
-        Restore.into(folder.resolve("data"), "c1", PoolBackup.write(backedUp(2)));
+        Restore.into(
+                folder.resolve("data"), "c1", PoolBackup.write(backedUp(2)), TestDefaults.TIME);
     }
 
     static Coordinator start(Path folder) {
-        CoordinatorOptions options =
-                CoordinatorOptions.single("c1", folder.resolve("data"))
-                        .withStartTimeout(START_MILLIS);
-        return TakenPort.avoided(() -> Coordinator.start(options, Time.system()));
+        return Coordinator.start(
+                CoordinatorOptions.single("c1", folder.resolve("data")), TestDefaults.TIME);
     }
 
     static void makeKey(Coordinator coordinator, int number) {

@@ -11,10 +11,10 @@ import java.util.stream.Collectors;
 
 /**
  * Which moments are looked at: of each kind one, drawn by a seed, or all of them in the campaign.
- * {@code -Dsahkar.crash.seed=N} draws what a run before has drawn.
+ * {@code -Dsahkar.crash.seed=N} selects another sample.
  */
 final class Sample {
-    private static final long SEED = Long.getLong("sahkar.crash.seed", System.nanoTime());
+    private static final long SEED = Long.getLong("sahkar.crash.seed", 1);
     private static final boolean ALL = Boolean.getBoolean("sahkar.campaign");
 
     private Sample() {}

@@ -1,5 +1,6 @@
 package coop.sahkar.coordinator.crash;
 
+import coop.sahkar.testing.TestDefaults;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -25,7 +26,6 @@ import java.util.stream.Stream;
  */
 final class Stepwise {
     private static final int MOST_STEPS = 5_000;
-    private static final int END_SECONDS = 600;
     private static final int GO_ON = 1;
 
     /**
@@ -138,7 +138,7 @@ final class Stepwise {
 
     private void awaitEnd(Class<?> program, Process process)
             throws IOException, InterruptedException {
-        if (!process.waitFor(END_SECONDS, TimeUnit.SECONDS)) {
+        if (!process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)) {
             throw new IOException(
                     "%s does not end: %s".formatted(program, Files.readString(errors())));
         }
@@ -167,7 +167,10 @@ final class Stepwise {
     /** All its threads stand still, whatever they were at. */
     private static void freeze(Process process, String signal)
             throws IOException, InterruptedException {
-        new ProcessBuilder("kill", "-" + signal, Long.toString(process.pid())).start().waitFor();
+        // The shell's built-in, because minimal systems have no kill program.
+        new ProcessBuilder("/bin/sh", "-c", "kill -" + signal + " " + process.pid())
+                .start()
+                .waitFor();
     }
 
     private static Remains remains(int step, String line, String changed, Path folder) {

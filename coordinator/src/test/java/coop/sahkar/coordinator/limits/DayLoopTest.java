@@ -9,6 +9,7 @@ import coop.sahkar.governance.Access;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
+import coop.sahkar.testing.ManualTime;
 import java.util.Map;
 import java.util.TreeMap;
 import org.junit.jupiter.api.BeforeEach;
@@ -40,7 +41,7 @@ class DayLoopTest {
         LocalAllowances first = counting();
         use(first, "acct-1", 70);
         use(first, "192.0.2.9", 70);
-        DayLoop loop = new DayLoop(log, first);
+        DayLoop loop = new DayLoop(log, first, new ManualTime());
         loop.note();
         loop.note();
         assertThat(log.state().accounts().dayUsage().tokens()).containsOnlyKeys("acct-1");
@@ -58,7 +59,7 @@ class DayLoopTest {
         LocalAllowances counted = counting();
         use(counted, "acct-1", 70);
         log.leader = "c2";
-        DayLoop loop = new DayLoop(log, counted);
+        DayLoop loop = new DayLoop(log, counted, new ManualTime());
         loop.note();
         assertThat(log.state().accounts().dayUsage().tokens()).isEmpty();
         log.leader = "c1";

@@ -10,6 +10,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.LongFunction;
 import org.junit.jupiter.api.Test;
 
 class LeaseTableTest {
@@ -32,6 +33,21 @@ class LeaseTableTest {
         assertThat(at(5001 + LEASE - 1).shards()).containsExactly(serving());
         assertThat(at(5001 + LEASE).standing()).isEqualTo(Standing.GONE);
         assertThat(at(5001 + LEASE).shards()).isEmpty();
+    }
+
+    @Test
+    void theTimeoutFactorStretchesOnlyTheLeaseOfAnAttachedWorker() {
+        LeaseTable stretched = new LeaseTable(0, 100);
+        LongFunction<Standing> at = now -> stretched.presence("w", LEASE, GRACE, now).standing();
+        assertThat(at.apply(LEASE - 1)).isEqualTo(Standing.AWAITED);
+        assertThat(at.apply(LEASE)).isEqualTo(Standing.GONE);
+        stretched.attached("w", LEASE);
+        assertThat(at.apply(101L * LEASE - 1)).isEqualTo(Standing.HERE);
+        assertThat(at.apply(101L * LEASE)).isEqualTo(Standing.GONE);
+        long now = 102L * LEASE;
+        stretched.ended("w", stretched.attached("w", now), now);
+        assertThat(at.apply(now + GRACE - 1)).isEqualTo(Standing.BROKEN_OFF);
+        assertThat(at.apply(now + GRACE)).isEqualTo(Standing.GONE);
     }
 
     @Test

@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.operator.Publication.Step;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -16,11 +16,11 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
 class PublicationsTest {
-    private static final Duration HANGS = Duration.ofMinutes(5);
 
     private final Machine machine = new Machine();
     private volatile Optional<Boolean> ready = Optional.of(false);
-    private final Publications publications = new Publications(machine, _ -> ready);
+    private final Publications publications =
+            new Publications(machine, _ -> ready, TestDefaults.TIME);
 
     /** It reads a model for as long as a test wishes. */
     private static final class Machine implements OperatorTools {
@@ -74,7 +74,7 @@ class PublicationsTest {
     @Test
     void aModelIsReadAndThenOfferedUntilWorkersServeIt() {
         String id = publications.begin("large").id();
-        await().atMost(HANGS).until(() -> now(id).doneBytes() == 3);
+        await().until(() -> now(id).doneBytes() == 3);
         assertThat(now(id).step()).isEqualTo(Step.READING);
         assertThat(now(id).notes()).containsExactly("It takes 1 GB.");
         machine.mayEnd.release();
@@ -84,7 +84,7 @@ class PublicationsTest {
         assertThatThrownBy(() -> publications.stop(id)).hasMessageContaining("can be withdrawn");
         ready = Optional.of(true);
         awaitStep(id, Step.SERVED);
-        await().atMost(HANGS).until(() -> machine.offered.get() == 0);
+        await().until(() -> machine.offered.get() == 0);
     }
 
     @Test
@@ -96,7 +96,7 @@ class PublicationsTest {
         assertThat(publications.stop(second).step()).isEqualTo(Step.STOPPED);
         assertThat(now(third).step()).isEqualTo(Step.WAITING);
         publications.stop(first);
-        await().atMost(HANGS).until(() -> now(third).doneBytes() == 3);
+        await().until(() -> now(third).doneBytes() == 3);
         assertThat(machine.reading).hasValue(1);
         assertThat(now(first).step()).isEqualTo(Step.STOPPED);
         assertThat(publications.all())
@@ -130,7 +130,7 @@ class PublicationsTest {
     }
 
     private void awaitStep(String id, Step step) {
-        await().atMost(HANGS).until(() -> now(id).step() == step);
+        await().until(() -> now(id).step() == step);
     }
 
     private Publication now(String id) {

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.coordinator.state.LogUnavailableException;
-import java.time.Duration;
+import coop.sahkar.testing.TestDefaults;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -15,7 +15,6 @@ import org.junit.jupiter.api.Test;
 
 /** Many readers wait for one entry of the log, but none for one that was sent before it came. */
 class BarriersTest {
-    private static final int PATIENCE_MILLIS = 300_000;
     private static final int READERS = 20;
 
     private final AtomicInteger sent = new AtomicInteger();
@@ -30,16 +29,15 @@ class BarriersTest {
     @Test
     void whoComesWhileOneIsUnderWayWaitsForTheNextAndSharesIt() {
         CompletableFuture<Void> first = pass();
-        await().atMost(Duration.ofMillis(PATIENCE_MILLIS)).until(() -> sent.get() == 1);
+        await().until(() -> sent.get() == 1);
         List<CompletableFuture<Void>> others = new ArrayList<>();
         for (int i = 0; i < READERS; i++) {
             others.add(pass());
         }
-        await().atMost(Duration.ofMillis(PATIENCE_MILLIS))
-                .until(() -> barriers.waiting() == READERS);
+        await().until(() -> barriers.waiting() == READERS);
         written.release();
         first.join();
-        await().atMost(Duration.ofMillis(PATIENCE_MILLIS)).until(() -> sent.get() == 2);
+        await().until(() -> sent.get() == 2);
         assertThat(others).noneMatch(CompletableFuture::isDone);
         written.release();
         others.forEach(CompletableFuture::join);
@@ -54,15 +52,16 @@ class BarriersTest {
                         throw new LogUnavailableException("no majority");
                     }
                 });
-        assertThatThrownBy(() -> failing.pass(PATIENCE_MILLIS)).hasMessage("no majority");
-        failing.pass(PATIENCE_MILLIS);
+        assertThatThrownBy(() -> failing.pass(TestDefaults.HANG.toMillis()))
+                .hasMessage("no majority");
+        failing.pass(TestDefaults.HANG.toMillis());
         assertThat(sent).hasValue(2);
     }
 
     @Test
     void nobodyWaitsForEver() {
         CompletableFuture<Void> first = pass();
-        await().atMost(Duration.ofMillis(PATIENCE_MILLIS)).until(() -> sent.get() == 1);
+        await().until(() -> sent.get() == 1);
         assertThatThrownBy(() -> barriers.pass(1)).isInstanceOf(LogUnavailableException.class);
         written.release();
         first.join();
@@ -72,7 +71,7 @@ class BarriersTest {
         CompletableFuture<Void> passed = new CompletableFuture<>();
         Thread.ofVirtual()
                 .start(() -> {
-                    barriers.pass(PATIENCE_MILLIS);
+                    barriers.pass(TestDefaults.HANG.toMillis());
                     passed.complete(null);
                 });
         return passed;

@@ -15,6 +15,7 @@ import coop.sahkar.proto.tls.NodeTls;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
@@ -41,7 +42,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Three coordinators whose log is encrypted, and who may not speak there. */
 class EncryptedLogTest {
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
     private static final long DAY = Duration.ofDays(1).toMillis();
 
     private final AtomicLong ids = new AtomicLong();
@@ -93,7 +93,8 @@ class EncryptedLogTest {
                 directory.resolve(self.id()),
                 () -> new CommandId(3, ids.incrementAndGet()),
                 30_000,
-                transport);
+                transport,
+                Fixtures.ELECTION_TIME);
     }
 
     @Test
@@ -103,7 +104,7 @@ class EncryptedLogTest {
         refused(node(authority, Role.WORKER, "c1"), "TLSv1.3");
         refused(node(authority, Role.COORDINATOR, "c9"), "TLSv1.2");
         try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port())) {
-            socket.setSoTimeout((int) PATIENCE.toMillis());
+            socket.setSoTimeout((int) TestDefaults.HANG.toMillis());
             socket.getOutputStream()
                     .write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
             assertThat(socket.getInputStream().readNBytes(64).length).isLessThan(64);
@@ -121,11 +122,9 @@ class EncryptedLogTest {
     private void agree(String worker) {
         assertThat(nodes.getFirst().propose(new RegisterWorker(Fixtures.worker(worker, 1, 1))))
                 .isEmpty();
-        await().atMost(PATIENCE)
-                .untilAsserted(() ->
-                        assertThat(nodes)
-                                .allSatisfy(log ->
-                                        assertThat(log.state().workers()).containsKey(worker)));
+        await().untilAsserted(() ->
+                assertThat(nodes)
+                        .allSatisfy(log -> assertThat(log.state().workers()).containsKey(worker)));
     }
 
     private void refused(NodeTls as, String protocol) {
@@ -150,7 +149,7 @@ class EncryptedLogTest {
                 new TrustManager[] {trusting.trust(PeerRule.COORDINATOR)},
                 null);
         Socket plain = new Socket(InetAddress.getLoopbackAddress(), port());
-        plain.setSoTimeout((int) PATIENCE.toMillis());
+        plain.setSoTimeout((int) TestDefaults.HANG.toMillis());
         SSLSocket socket =
                 (SSLSocket)
                         context.getSocketFactory().createSocket(plain, "127.0.0.1", port(), true);

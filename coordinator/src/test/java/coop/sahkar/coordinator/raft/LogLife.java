@@ -4,7 +4,6 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.crash.Ending;
 import coop.sahkar.coordinator.crash.FileSteps;
-import coop.sahkar.coordinator.crash.TakenPort;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.LogUnavailableException;
@@ -12,6 +11,7 @@ import coop.sahkar.coordinator.state.LoggedCommand;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Transition;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -23,7 +23,7 @@ import java.util.List;
  */
 public final class LogLife {
     private static final int STARTS = 3;
-    private static final int START_MILLIS = 60_000;
+    private static final int START_MILLIS = 30_000;
 
     /** Which worker the calling thread registers. */
     private static final ThreadLocal<Integer> NUMBER = ThreadLocal.withInitial(() -> 0);
@@ -44,17 +44,14 @@ public final class LogLife {
 
     /** Opens such a log, and waits until all that is committed is applied. */
     public static RatisLog open(Path folder) throws IOException {
-        return TakenPort.avoided(() -> openOnce(folder));
-    }
-
-    private static RatisLog openOnce(Path folder) throws IOException {
         RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", FreePort.pick());
         return RatisLog.start(
                 new RaftNode(RaftNode.UNNAMED, self, List.of(self), true),
                 folder,
                 () -> id(NUMBER.get()),
                 START_MILLIS,
-                Transport.OPEN);
+                Transport.OPEN,
+                TestDefaults.TIME);
     }
 
     private static CommandId id(int number) {

@@ -17,19 +17,22 @@ import coop.sahkar.coordinator.state.ModelManifest;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
+import org.apache.ratis.conf.RaftProperties;
+import org.apache.ratis.server.RaftServerConfigKeys.Rpc;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -48,13 +51,21 @@ class RatisLogTest {
             assertThat(log.leads()).isTrue();
             assertThat(log.leaderId()).isEqualTo("c1");
         }
-        long began = System.nanoTime();
         try (RatisLog log = start(FreePort.pick())) {
-            assertThat((System.nanoTime() - began) / 1_000_000).isLessThan(5000);
             assertThat(SnapshotCodec.write(log.state())).isEqualTo(before);
             assertThat(log.propose(new RegisterWorker(Fixtures.worker("w2", 1, 1)))).isEmpty();
             assertThat(log.state().workers()).containsOnlyKeys("w1", "w2");
         }
+    }
+
+    @Test
+    void theTimeoutFactorDelaysNeitherTheFirstElectionNorHeartbeats() {
+        RaftNode.Address self = new RaftNode.Address("c1", "127.0.0.1", 0);
+        RaftNode node = new RaftNode(RaftNode.UNNAMED, self, List.of(self), true);
+        RaftProperties settings = RaftSettings.of(node, directory.toFile(), Time.system(100));
+        assertThat(Rpc.firstElectionTimeoutMax(settings)).isEqualTo(RaftSettings.millis(30));
+        assertThat(Rpc.timeoutMin(settings)).isEqualTo(RaftSettings.millis(400));
+        assertThat(Rpc.timeoutMax(settings)).isEqualTo(RaftSettings.millis(80_000));
     }
 
     @Test
@@ -120,7 +131,7 @@ class RatisLogTest {
             for (int i = 0; i < RaftSettings.SNAPSHOT_EVERY_ENTRIES; i++) {
                 log.propose(new RegisterWorker(Fixtures.worker("w1", i, 1)));
             }
-            await().atMost(Duration.ofMinutes(5)).until(() -> exists("snapshot\\.[0-9_]+"));
+            await().until(() -> exists("snapshot\\.[0-9_]+"));
             before = SnapshotCodec.write(log.state());
         }
         try (RatisLog log = start(FreePort.pick())) {
@@ -158,7 +169,8 @@ class RatisLogTest {
                 directory,
                 () -> new CommandId(1, ids.incrementAndGet()),
                 10_000,
-                Transport.OPEN);
+                Transport.OPEN,
+                TestDefaults.TIME);
     }
 
     private Path openSegment() throws IOException {

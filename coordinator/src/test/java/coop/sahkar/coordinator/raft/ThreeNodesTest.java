@@ -14,7 +14,9 @@ import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.ManualTime;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -31,7 +33,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Order(1)
 class ThreeNodesTest {
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
     private static final int WRITES = 30;
     private static final CoordinatorRecord LEVEL =
             new CoordinatorRecord("c1", "h:1", FeatureLevel.KNOWN, "k");
@@ -39,15 +40,20 @@ class ThreeNodesTest {
     private final SortedMap<String, RatisLog> nodes = new TreeMap<>();
     private final List<RaftNode.Address> addresses = new ArrayList<>();
 
+    /** The clocks of nodes that do not use {@link Fixtures#ELECTION_TIME}. */
+    private final SortedMap<String, Time> clocks = new TreeMap<>();
+
     @TempDir Path directory;
 
     @AfterEach
     void stop() {
-        nodes.values().forEach(RatisLog::close);
+        nodes.values().forEach(RatisLog::stop);
     }
 
     @Test
     void stateSurvivesTheLeaderAndAReturningNodeCatchesUp() throws IOException {
+        ManualTime time = new ManualTime(ManualTime.START, Fixtures.ELECTION_TIME.timeoutFactor());
+        List.of("c1", "c2", "c3").forEach(id -> clocks.put(id, time));
         startAll();
         register("w1", "c1");
         register("w2", "c2");
@@ -67,42 +73,43 @@ class ThreeNodesTest {
                     .as("read elsewhere, right after")
                     .containsKey("q" + i);
         }
-        assertThat(nodes.values()).allMatch(node -> node.ageMillis() < PATIENCE.toMillis());
+        time.jump(Duration.ofHours(1));
+        assertThat(nodes.values()).allMatch(node -> node.ageMillis() == 0);
         String leader = node("c1").leaderId();
-        node(leader).close();
+        node(leader).stop();
         nodes.remove(leader);
         String survivor = nodes.firstKey();
         register("w4", survivor);
-        await().atMost(PATIENCE).until(() -> nodes.values().stream().anyMatch(RatisLog::leads));
+        await().until(() -> nodes.values().stream().anyMatch(RatisLog::leads));
         RaftNode.Address lost =
                 addresses.stream().filter(a -> a.id().equals(leader)).findFirst().orElseThrow();
         RatisLogTest.emptyVote(directory.resolve(leader)); // as a full disk leaves it
         nodes.put(leader, start(lost));
         byte[] expected = SnapshotCodec.write(node(survivor).state());
         assertThat(node(survivor).state().workers()).containsKeys("w1", "w2", "w3", "w4");
-        await().atMost(PATIENCE)
-                .untilAsserted(() ->
-                        assertThat(nodes.values())
-                                .allSatisfy(n ->
-                                        assertThat(SnapshotCodec.write(n.state()))
-                                                .isEqualTo(expected)));
+        await().untilAsserted(() ->
+                assertThat(nodes.values())
+                        .allSatisfy(n ->
+                                assertThat(SnapshotCodec.write(n.state())).isEqualTo(expected)));
     }
 
     /** Ratis' client takes nothing more once it has given up one command. */
     @Test
     void aNodeThatReachedNobodyForTooLongWritesAgainWhenItDoes() throws IOException {
+        ManualTime time = new ManualTime();
+        clocks.put("c1", time); // not stretched: its proposals are to time out
         startAll();
-        register("w1", "c1");
+        register("w1", "c2");
         for (String id : List.of("c2", "c3")) {
-            node(id).close();
+            node(id).stop();
             nodes.remove(id);
         }
         assertThatThrownBy(() -> register("w2", "c1")).isInstanceOf(LogUnavailableException.class);
         assertThatThrownBy(() -> node("c1").latest()).isInstanceOf(LogUnavailableException.class);
-        assertThat(node("c1").ageMillis()).isGreaterThan(Proposals.MOST_MILLIS);
+        time.jump(Duration.ofMillis(Proposals.MOST_MILLIS));
+        assertThat(node("c1").ageMillis()).isEqualTo(Proposals.MOST_MILLIS);
         nodes.put("c2", start(addresses.get(1)));
-        await().atMost(PATIENCE)
-                .ignoreExceptions()
+        await().ignoreExceptions()
                 .untilAsserted(() -> {
                     register("w3", "c1");
                     assertThat(node("c1").state().workers()).containsKeys("w1", "w3");
@@ -120,7 +127,7 @@ class ThreeNodesTest {
                 addresses.stream().filter(a -> a.id().equals(away)).findFirst().orElseThrow();
         assertThatThrownBy(() -> start(self)).hasMessageContaining("was removed from the pool");
         try (RatisLog back = open(self)) {
-            await().atMost(PATIENCE).until(() -> back.dismissed().isDone());
+            await().until(() -> back.dismissed().isDone());
         }
     }
 
@@ -177,6 +184,7 @@ class ThreeNodesTest {
                 new RaftNode(RaftNode.UNNAMED, self, addresses, false),
                 directory.resolve(self.id()),
                 () -> new CommandId(3, ids.incrementAndGet()),
-                Transport.OPEN);
+                Transport.OPEN,
+                clocks.getOrDefault(self.id(), Fixtures.ELECTION_TIME));
     }
 }

@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
 
 class RouterTest {
@@ -145,7 +146,7 @@ class RouterTest {
     }
 
     @Test
-    void hundredsOfReplicasAreRoutedInMillis() {
+    void hundredsOfReplicasAreRoutedWithBoundedWork() {
         Random random = new Random(5);
         List<StageOffer> offers = new ArrayList<>();
         for (int i = 0; i < 1_600; i++) {
@@ -161,16 +162,22 @@ class RouterTest {
                             random.nextInt(4),
                             0));
         }
+        AtomicLong links = new AtomicLong();
         Distances distances =
-                (from, to) -> 500 + StagePrice.noise(from.workerId(), to.span().first());
+                (from, to) -> {
+                    links.incrementAndGet();
+                    return 500 + StagePrice.noise(from.workerId(), to.span().first());
+                };
         assertThat(Router.route(80, offers, RouteTerms.room(1), distances)).isPresent();
-        long began = System.nanoTime();
+        // For each head: the links between the cheapest replicas of 16 adjacent stages.
+        long maxLinks = 16L * Router.REPLICAS * Router.REPLICAS * Router.REPLICAS;
         for (int seed = 0; seed < 20; seed++) {
+            links.set(0);
             Router.route(80, offers, RouteTerms.of(1, List.of(), 0, seed), distances);
+            assertThat(links)
+                    .as("links priced with seed %s", seed)
+                    .hasValueLessThanOrEqualTo(maxLinks);
         }
-        long eachMillis = (System.nanoTime() - began) / 20_000_000;
-        System.out.printf("a route over 100 replicas of 16 stages takes %d ms%n", eachMillis);
-        assertThat(eachMillis).isLessThan(100);
     }
 
     @Test

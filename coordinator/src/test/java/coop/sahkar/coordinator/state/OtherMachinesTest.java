@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.state;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.log.SnapshotCodec;
+import coop.sahkar.testing.TestDefaults;
 import java.io.BufferedInputStream;
 import java.io.ByteArrayInputStream;
 import java.io.DataInputStream;
@@ -30,7 +31,6 @@ import org.junit.jupiter.api.io.TempDir;
  */
 class OtherMachinesTest {
     private static final long[] SEEDS = {20, 21, 22};
-    private static final int MOST_SECONDS = 600;
 
     @TempDir Path directory;
 
@@ -80,7 +80,8 @@ class OtherMachinesTest {
         }
         for (int i = 0; i < machines.size(); i++) {
             byte[] said = running.get(i).getInputStream().readAllBytes();
-            assertThat(running.get(i).waitFor(MOST_SECONDS, TimeUnit.SECONDS)).isTrue();
+            assertThat(running.get(i).waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS))
+                    .isTrue();
             assertThat(new String(said, StandardCharsets.US_ASCII))
                     .contains(machines.get(i).shows())
                     .endsWith(expected);

@@ -19,6 +19,7 @@ import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.governance.ledger.UsageBatch;
 import coop.sahkar.governance.ledger.Work;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Blob;
 import coop.sahkar.proto.v1.Manifest;
@@ -106,7 +107,8 @@ public final class LogBench implements AutoCloseable {
                 folder.resolve(self.id()),
                 () -> new CommandId(1, ids.incrementAndGet()),
                 START_MILLIS,
-                Transport.OPEN);
+                Transport.OPEN,
+                Time.system());
     }
 
     /** Some seconds for each part, and those it takes to fill the pool. */

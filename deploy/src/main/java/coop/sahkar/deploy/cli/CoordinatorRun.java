@@ -358,7 +358,7 @@ final class CoordinatorRun {
                         kept,
                         backupCommand,
                         () -> PoolBackup.write(coordinator.pool().state()),
-                        System::currentTimeMillis);
+                        coordinator.time());
         var _ = lifetime.add(loop.start());
     }
 

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.coordinator.CoordinatorException;
 import coop.sahkar.coordinator.Restore;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -37,7 +38,7 @@ final class RestoreCommand extends Subcommand {
     public Integer call() {
         Path folder = data.folder("coordinator");
         try {
-            Restore.into(folder, id, Files.readAllBytes(file));
+            Restore.into(folder, id, Files.readAllBytes(file), Time.system());
         } catch (CoordinatorException e) {
             throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
         } catch (IOException e) {
