@@ -165,6 +165,7 @@ class CoordinatorTest {
         workers("a", "b", "c");
         awaitReady();
         long generation = coordinator.pool().state().placement().generation();
+        time.pause();
         stop();
         start();
         assertThat(coordinator.models()).hasSize(1);
@@ -189,7 +190,8 @@ class CoordinatorTest {
                 .extracting(RouteStage::workerId)
                 .containsExactly("a", "c");
         workers("b");
-        await().until(() -> draw("tiny", 10, Set.of()).ticket().stages().size() == 3);
+        await().untilAsserted(
+                        () -> assertThat(draw("tiny", 10, Set.of()).ticket().stages()).hasSize(3));
     }
 
     @Test
@@ -226,8 +228,10 @@ class CoordinatorTest {
         publish(0);
         workers("a", "b");
         awaitReady();
-        await().until(() -> draw("tiny", 1, Set.of("a")).ticket().stages().size() == 1);
+        await().untilAsserted(() ->
+                assertThat(draw("tiny", 1, Set.of("a")).ticket().stages()).hasSize(1));
         assertThat(draw("tiny", 1, Set.of("a")).ticket().head().workerId()).isEqualTo("b");
+        time.pause(); // reservations expire with time
         for (int i = 0; i < 4; i++) {
             if (ask("tiny", 500, Set.of("b")) instanceof RouteAnswer.None none) {
                 assertThat(none.problem().kind()).isEqualTo(Problem.Kind.OVERLOADED);
@@ -454,12 +458,15 @@ class CoordinatorTest {
         return reply.getModelId();
     }
 
+    /** Attaches workers at one instant, so that one plan covers them all. */
     private List<FakeWorker> workers(String... ids) {
+        time.pause();
         List<FakeWorker> workers =
                 List.of(ids).stream().map(id -> new FakeWorker(channel, id)).toList();
         await().until(() ->
                 workers.stream()
                         .allMatch(w -> w.heard.stream().anyMatch(CoordinatorMessage::hasWelcome)));
+        time.resume();
         return workers;
     }
 
