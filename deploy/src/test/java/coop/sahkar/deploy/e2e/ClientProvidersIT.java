@@ -19,41 +19,35 @@ import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.ServerSocket;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 
 /** The client's providers and the commands that use them, against a running pool. */
-@SharedPool.User
-@TestInstance(TestInstance.Lifecycle.PER_CLASS)
-class ClientProvidersIT {
-    private static final int LIMIT_SECONDS = 600;
+class ClientProvidersIT extends WithPool {
     private static final String BEGINNING = "members lend their machines";
 
     @TempDir private static Path scratch = Path.of("");
-    private @Nullable TestPool running;
-
-    @BeforeAll
-    void start(TestPool pool) {
-        running = pool;
-    }
+    @AutoClose private final Socket closedPort = new Socket();
 
     @Test
     void theGatewayAnswersAnOpenAiProviderAsThePoolAnswersItsClient() {
         InferenceRequest question = Questions.brief(pool().model(), "What is a worker?");
         try (InferenceClient http =
-                InferenceClient.builder().providers(gateway("gateway")).build()) {
+                InferenceClient.builder()
+                        .time(TestDefaults.TIME)
+                        .providers(gateway("gateway"))
+                        .build()) {
             Completion overHttp = http.complete(question);
             Completion overGrpc = pool().client().complete(question);
 
@@ -82,7 +76,10 @@ class ClientProvidersIT {
                 """;
         Tool tool = new Tool("look_up", "Looks something up.", schema);
         try (InferenceClient http =
-                InferenceClient.builder().providers(gateway("gateway")).build()) {
+                InferenceClient.builder()
+                        .time(TestDefaults.TIME)
+                        .providers(gateway("gateway"))
+                        .build()) {
             InferenceRequest form = asked.with(new AnswerFormat.JsonSchema("made", schema));
             Completion answer = pool().client().complete(form);
             assertThat(answer.text())
@@ -121,7 +118,10 @@ class ClientProvidersIT {
     @Test
     void anUnknownModelIsOneHereToo() {
         try (InferenceClient client =
-                InferenceClient.builder().providers(gateway("gateway")).build()) {
+                InferenceClient.builder()
+                        .time(TestDefaults.TIME)
+                        .providers(gateway("gateway"))
+                        .build()) {
             assertThatThrownBy(() -> client.complete(InferenceRequest.ask("nobody", "Hello?")))
                     .isInstanceOf(InferenceException.ModelNotFound.class)
                     .hasMessageContaining("nobody");
@@ -133,6 +133,7 @@ class ClientProvidersIT {
         InferenceRequest question = Questions.brief(pool().model(), "What is a worker?");
         try (InferenceClient client =
                 InferenceClient.builder()
+                        .time(TestDefaults.TIME)
                         .providers(PoolProvider.at(nowhere()), gateway("gateway"))
                         .build()) {
             Completion answer = client.complete(question);
@@ -146,14 +147,17 @@ class ClientProvidersIT {
     void cancellingOverHttpFreesTheWorkers() {
         GenerationOptions endless = GenerationOptions.builder().maxTokens(400).build();
         try (InferenceClient client =
-                        InferenceClient.builder().providers(gateway("gateway")).build();
+                        InferenceClient.builder()
+                                .time(TestDefaults.TIME)
+                                .providers(gateway("gateway"))
+                                .build();
                 TokenStream story =
                         client.stream(
                                 InferenceRequest.ask(pool().model(), Questions.STORY)
                                         .with(endless))) {
             assertThat(story.hasNext()).isTrue();
             story.cancel();
-            await().atMost(TestPool.SOON).until(() -> pool().idle());
+            await().until(() -> pool().idle());
         }
     }
 
@@ -219,7 +223,7 @@ class ClientProvidersIT {
         } catch (IOException closed) {
             // A command that reads nothing may have closed its input already.
         }
-        if (!process.waitFor(LIMIT_SECONDS, TimeUnit.SECONDS)) {
+        if (!process.waitFor(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS)) {
             process.destroyForcibly();
             throw new AssertionError("still running: " + Files.readString(err));
         }
@@ -230,17 +234,16 @@ class ClientProvidersIT {
     private Provider gateway(String name) {
         return OpenAiProvider.at("http://" + pool().address() + "/v1")
                 .name(name)
+                .time(TestDefaults.TIME)
                 .features(Feature.CHAT, Feature.PROMPT, Feature.TOOLS, Feature.JSON_SCHEMA)
                 .build();
     }
 
-    private static String nowhere() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return "127.0.0.1:" + socket.getLocalPort();
+    /** An address that refuses connections: its port stays bound, but nothing listens on it. */
+    private String nowhere() throws IOException {
+        if (!closedPort.isBound()) {
+            closedPort.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
         }
-    }
-
-    private TestPool pool() {
-        return Objects.requireNonNull(running);
+        return Pool.LOOPBACK + ":" + closedPort.getLocalPort();
     }
 }
