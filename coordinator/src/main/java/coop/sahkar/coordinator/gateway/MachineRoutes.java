@@ -26,7 +26,7 @@ final class MachineRoutes implements AutoCloseable {
     MachineRoutes(GatewayPool pool) {
         this.time = pool.time();
         this.tools = pool.tools();
-        this.publications = new Publications(tools, id -> ready(pool, id), Time.system());
+        this.publications = new Publications(tools, id -> ready(pool, id), time);
     }
 
     private static Optional<Boolean> ready(GatewayPool pool, String modelId) {
