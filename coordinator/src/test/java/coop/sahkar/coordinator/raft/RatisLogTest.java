@@ -26,9 +26,13 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Stream;
 import org.apache.ratis.conf.RaftProperties;
@@ -128,9 +132,15 @@ class RatisLogTest {
     void takesSnapshotsAndStartsFromThem() throws IOException {
         byte[] before;
         try (RatisLog log = start(FreePort.pick())) {
-            for (int i = 0; i < RaftSettings.SNAPSHOT_EVERY_ENTRIES; i++) {
-                log.propose(new RegisterWorker(Fixtures.worker("w1", i, 1)));
+            // Concurrent commands share disk flushes. Each still takes at least one log entry.
+            List<Future<?>> proposals = new ArrayList<>();
+            try (ExecutorService clients = Executors.newFixedThreadPool(32)) {
+                for (int i = 0; i < RaftSettings.SNAPSHOT_EVERY_ENTRIES; i++) {
+                    RegisterWorker command = new RegisterWorker(Fixtures.worker("w1", i, 1));
+                    proposals.add(clients.submit(() -> log.propose(command)));
+                }
             }
+            assertThat(proposals).allSatisfy(Future::resultNow);
             await().until(() -> exists("snapshot\\.[0-9_]+"));
             before = SnapshotCodec.write(log.state());
         }
