@@ -31,6 +31,15 @@ class KeptAddressesTest {
     }
 
     @Test
+    void readsTheAddressesOfReleasedFormat2() {
+        Path released = Path.of("src/test/resources/released/2/data");
+        assertThat(KeptAddresses.read(released.resolve("coordinator")))
+                .contains(new KeptAddresses(new Endpoint("127.0.0.1", 7511), List.of(), true));
+        assertThat(KeptAddresses.read(released.resolve("worker")))
+                .contains(new KeptAddresses(new Endpoint("127.0.0.1", 0), List.of(), true));
+    }
+
+    @Test
     void whatIsSaidGoesBeforeWhatWas() {
         KeptAddresses.of(data, LAN, List.of("pool.example:7311"), USUAL).write(data);
         assertThat(KeptAddresses.of(data, LAN, List.of(), USUAL).advertised())

@@ -4,38 +4,53 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
+import coop.sahkar.coordinator.Backups;
+import coop.sahkar.coordinator.Coordinator;
+import coop.sahkar.coordinator.CoordinatorOptions;
+import coop.sahkar.coordinator.gateway.Gateway;
+import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.log.SnapshotCodec;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.agent.KnownCoordinators;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.FileTime;
-import java.util.Arrays;
+import java.time.Instant;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
-/** What users of a released version have on disk opens whole; see released/README.md. */
+/**
+ * This build opens the data that each released version left on disk; see released/README.md.
+ *
+ * <p>Real processes run on the machine's clock, so only facts that hold on any date are asserted on
+ * them. The coordinators that run in this JVM have a clock that starts at {@link #LATER}.
+ */
 class ReleasedDataIT {
-    private static final Path RELEASED = Path.of("src/test/resources/released/1").toAbsolutePath();
+    private static final String MODEL_NAME = "sahkar-tiny-q8_0";
     private static final String MODEL =
-            "sahkar-tiny-q8_0@3d0e22ecd6807f25e9aabeef57e15150b02503cf833b510440d665b4f2340e8e";
+            MODEL_NAME + "@3d0e22ecd6807f25e9aabeef57e15150b02503cf833b510440d665b4f2340e8e";
     private static final String SHARD = "worker/shards/" + MODEL + "/blocks-0-6.gguf";
-    private static final String ASHAS_KEY =
-            "sk-sahkar-fd8c23e3ccd9118bd2180b3de08e7a544f46eb879e834226";
+    private static final String AUTOMATIC_BACKUP = "data/backups/pool-20261226T060145Z.backup";
+    private static final String BELAS_OPERATOR_KEY =
+            "sk-sahkar-f7839679ad00123fbcbf7cc2a9108485ab346f3a999517f9";
 
-    /** Before its members' last vote took effect. */
-    private static final Map<String, String> POLICY =
-            Map.of(
-                    "tiers.member.requests_per_minute", "77",
-                    "pool.withdrawal_notice_seconds", "1209600");
+    /** Years after every deadline in the fixtures. */
+    private static final Instant LATER = Instant.parse("2036-06-01T12:00:00Z");
 
     /** Where the weights of the shard lie in the model: from byte to byte. */
     private static final List<Span> WEIGHTS =
@@ -48,90 +63,260 @@ class ReleasedDataIT {
 
     private record Span(int from, int to) {}
 
-    @Test
-    void aPoolGoesOn() throws Exception {
-        Folders.copy(
-                RELEASED.resolve("data/coordinator"), scratch.resolve("coordinator/coordinator"));
-        Folders.copy(RELEASED.resolve("data/worker"), scratch.resolve("w-one/worker"));
+    /**
+     * A fixture and what it holds. A row is the leading columns of a line of a CLI table.
+     *
+     * @param memberKey an API key of a member
+     * @param policy settings as they were written
+     * @param voted settings that change when the proposal's deadline passes
+     * @param ledgerRows account, balance, earned and spent
+     * @param result of the proposal, after its deadline
+     */
+    record Fixture(
+            int format,
+            String snapshot,
+            String memberKey,
+            Map<String, String> policy,
+            Map<String, String> voted,
+            List<String> keyRows,
+            List<String> ledgerRows,
+            String proposal,
+            String result) {
+        Path resolve(String path) {
+            return Path.of("src/test/resources/released/" + format, path).toAbsolutePath();
+        }
+
+        @Override
+        public String toString() {
+            return "format " + format;
+        }
+    }
+
+    private static final Fixture FORMAT_1 =
+            new Fixture(
+                    1,
+                    "snapshot.1_42",
+                    "sk-sahkar-fd8c23e3ccd9118bd2180b3de08e7a544f46eb879e834226", // asha's
+                    Map.of(
+                            "tiers.member.requests_per_minute", "77",
+                            "pool.withdrawal_notice_seconds", "1209600",
+                            "pool.max_session_positions", "8192"),
+                    Map.of("tiers.member.requests_per_minute", "60"),
+                    List.of(
+                            "key-a6354655aa0b83e9 asha member",
+                            "key-1dbfd9ceaadfda1f bela operator",
+                            "key-2e46774f7d9b8eb7 chitra member"),
+                    List.of(
+                            "asha 0.003708 0.006168 0.002460",
+                            "chitra -0.003708 0.000000 0.003708"),
+                    "p-b7e435",
+                    "adopted: 1 for it, 0 against");
+
+    private static final Fixture FORMAT_2 =
+            new Fixture(
+                    2,
+                    "snapshot.1_52",
+                    "sk-sahkar-6dc426dbf6f6ea758b8478579c07d0760003d04faf2067e4", // chitra's
+                    Map.of(
+                            "tiers.member.requests_per_minute", "88",
+                            "tiers.member.tokens_per_day", "500000",
+                            "members_invite", "on",
+                            "pool.audit_interval_millis", "0"),
+                    Map.of(),
+                    List.of(
+                            "key-ca53d3432ce40836 asha member",
+                            "key-a4f586539ad8884d bela member",
+                            "key-611389902548efda bela operator",
+                            "key-ca8c29005bb293f0 chitra member"),
+                    List.of(
+                            "asha 0.001956 0.001956 0.000000",
+                            "chitra -0.001956 0.000000 0.001956"),
+                    "p-02c6a5",
+                    "adopted: 2 for it, 0 against, of 3 members");
+
+    static List<Fixture> fixtures() {
+        return List.of(FORMAT_1, FORMAT_2);
+    }
+
+    @ParameterizedTest
+    @MethodSource("fixtures")
+    void aPoolResumesAndServesFromTheWorkersOwnShard(Fixture fixture) throws Exception {
+        copyCoordinator(fixture);
+        Folders.copy(fixture.resolve("data/worker"), scratch.resolve("w-one/worker"));
         Path shard = scratch.resolve("w-one").resolve(SHARD);
         putTogether(shard);
         FileTime written = Files.getLastModifiedTime(shard);
 
         try (TestPool pool = TestPool.start(scratch)) {
-            holdsWhatItHeld(pool);
+            assertStateIsIntact(fixture, pool.address());
             pool.startWorker("w-one", "--owner", "asha");
             pool.awaitServed(MODEL);
             assertThat(Files.getLastModifiedTime(shard)).as("not fetched anew").isEqualTo(written);
-            answers(pool);
+            assertThat(pool.status().getModelsList())
+                    .singleElement()
+                    .satisfies(model -> assertThat(model.getBlockCount()).isEqualTo(6));
+            assertCompletes(pool, fixture.memberKey());
         }
     }
 
-    @Test
-    void aBackupIsRestored() throws Exception {
-        String[] restore = {
-            "coordinator",
-            "restore",
-            RELEASED.resolve("backup").toString(),
-            "--id",
-            "alpha",
-            "--data",
-            scratch.resolve("coordinator").toString()
-        };
-        Inside.Run restored = Inside.run(Map.of("HOME", scratch.toString()), restore);
-        assertThat(restored.exitCode()).as(restored.err()).isZero();
-        try (TestPool pool = TestPool.start(scratch)) {
-            holdsWhatItHeld(pool);
-        }
+    @ParameterizedTest
+    @MethodSource("fixtures")
+    void theDataFolderOpensYearsLater(Fixture fixture) throws IOException {
+        copyCoordinator(fixture);
+        withCoordinator(address -> assertStateAfterDeadline(fixture, address));
     }
 
-    @Test
-    void thePolicyIsReadAsItWasWritten() throws IOException {
-        PoolState kept = PoolBackup.read(Files.readAllBytes(RELEASED.resolve("backup")));
-        assertThat(kept.settings().all()).containsAllEntriesOf(POLICY);
-        try (Stream<Path> files = Files.walk(RELEASED.resolve("data/coordinator/log"));
+    @ParameterizedTest
+    @MethodSource("fixtures")
+    void aBackupIsRestored(Fixture fixture) throws IOException {
+        String backup = fixture.resolve("backup").toString();
+        run(Map.of(), "coordinator", "restore", backup, "--id", "alpha");
+        withCoordinator(address -> assertStateAfterDeadline(fixture, address));
+    }
+
+    @ParameterizedTest
+    @MethodSource("fixtures")
+    void thePolicyIsReadAsItWasWritten(Fixture fixture) throws IOException {
+        assertThat(readBackup(fixture, "backup").settings().all())
+                .containsAllEntriesOf(fixture.policy());
+        try (Stream<Path> files = Files.walk(fixture.resolve("data/coordinator/log"));
                 InputStream snapshot =
                         Files.newInputStream(
-                                files.filter(file -> file.endsWith("snapshot.1_42"))
+                                files.filter(file -> file.endsWith(fixture.snapshot()))
                                         .findAny()
                                         .orElseThrow())) {
-            assertThat(SnapshotCodec.read(snapshot).settings().all()).containsAllEntriesOf(POLICY);
+            assertThat(SnapshotCodec.read(snapshot).settings().all())
+                    .containsAllEntriesOf(fixture.policy());
         }
     }
 
-    private static void holdsWhatItHeld(TestPool pool) {
-        // Its members had voted; the time to do so has passed since.
-        await().atMost(TestPool.SOON)
-                .untilAsserted(() ->
-                        assertThat(pool.run("vote").lines().map(ReleasedDataIT::words))
-                                .anyMatch(line ->
-                                        line.containsAll(
-                                                List.of("p-b7e435", "asha", "adopted", "1"))));
-        assertThat(pool.run("policy").lines())
-                .contains("tiers.member.requests_per_minute=60", "pool.max_session_positions=8192");
-        assertThat(pool.run("keys", "list").lines().map(ReleasedDataIT::words))
-                .anyMatch(key -> key.containsAll(List.of("key-a6354655aa0b83e9", "asha", "member")))
-                .anyMatch(
-                        key -> key.containsAll(List.of("key-1dbfd9ceaadfda1f", "bela", "operator")))
-                .anyMatch(
-                        key -> key.containsAll(List.of("key-2e46774f7d9b8eb7", "chitra", "member")))
-                .noneMatch(key -> key.contains("revoked"));
-        assertThat(pool.run("ledger").lines().map(ReleasedDataIT::words))
-                .anyMatch(line -> line.containsAll(List.of("asha", "0.006168", "0.002460")))
-                .anyMatch(line -> line.containsAll(List.of("chitra", "0.003708")));
-        assertThat(pool.run("models")).contains("sahkar-tiny-q8_0");
+    @Test
+    void format1HasAnOpenProposal() throws IOException {
+        assertThat(readBackup(FORMAT_1, "backup").assembly().open())
+                .singleElement()
+                .satisfies(proposal -> {
+                    assertThat(proposal.id()).isEqualTo(FORMAT_1.proposal());
+                    assertThat(proposal.votes().values()).containsExactly(true);
+                    assertThat(Instant.ofEpochMilli(proposal.closesAtMillis()).toString())
+                            .startsWith("2026-12-24");
+                });
     }
 
-    private static List<String> words(String line) {
-        return Arrays.asList(line.strip().split("\\s+"));
+    /** {@code KeptAddressesTest} reads the listen addresses. */
+    @Test
+    void format2HasAutomaticBackupsKnownCoordinatorsAndFeatureLevel12() throws IOException {
+        assertThat(new Backups(FORMAT_2.resolve("data/backups")).newest())
+                .contains(Instant.parse("2026-12-26T06:01:45Z"));
+        PoolState automatic = readBackup(FORMAT_2, AUTOMATIC_BACKUP);
+        assertThat(automatic.settings().all()).containsAllEntriesOf(FORMAT_2.policy());
+        assertThat(automatic.cluster().level()).isEqualTo(12);
+        assertThat(KnownCoordinators.in(FORMAT_2.resolve("data/worker")).all())
+                .containsExactly("127.0.0.1:7511");
     }
 
-    private static void answers(TestPool pool) {
-        try (InferenceClient asha =
-                InferenceClient.builder()
-                        .addresses(List.of(pool.address()))
-                        .key(ASHAS_KEY)
-                        .build()) {
-            String text = asha.complete(Questions.brief(pool.model(), "What is a worker?")).text();
+    @Test
+    void format2KeepsARolePerKey() throws IOException {
+        copyCoordinator(FORMAT_2);
+        withCoordinator(address -> {
+            Map<String, String> operator = Map.of("SAHKAR_API_KEY", BELAS_OPERATOR_KEY);
+            assertRows(run(operator, "keys", "list", "-c", address), FORMAT_2.keyRows());
+            run(operator, "policy", "set", "members_invite=off", "-c", address);
+            Map<String, String> member = Map.of("SAHKAR_API_KEY", FORMAT_2.memberKey());
+            assertThat(run(member, "keys", "list", "-c", address))
+                    .contains("chitra")
+                    .doesNotContain("asha", "bela");
+        });
+    }
+
+    private void copyCoordinator(Fixture fixture) throws IOException {
+        for (String name : List.of("coordinator", "backups")) {
+            Path folder = fixture.resolve("data/" + name);
+            if (Files.exists(folder)) {
+                Folders.copy(folder, data().resolve(name));
+            }
+        }
+    }
+
+    /** The coordinator's {@code --data} folder, where {@link TestPool} expects it. */
+    private Path data() {
+        return scratch.resolve("coordinator");
+    }
+
+    /** Runs a coordinator in this JVM, and passes its gateway's address to {@code test}. */
+    private void withCoordinator(Consumer<String> test) throws IOException {
+        CoordinatorOptions options =
+                CoordinatorOptions.single("alpha", data().resolve("coordinator"));
+        try (ManualTime time = new ManualTime(LATER, TestDefaults.TIMEOUT_FACTOR).resume();
+                Coordinator coordinator = Coordinator.start(options, time);
+                Gateway gateway =
+                        Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0))) {
+            String address = "127.0.0.1:" + gateway.port();
+            coordinator.announce(address);
+            test.accept(address);
+        }
+    }
+
+    private void assertStateAfterDeadline(Fixture fixture, String address) {
+        await().untilAsserted(() ->
+                assertThat(operate(address, "vote", "show", fixture.proposal()))
+                        .contains(fixture.result()));
+        String policy = operate(address, "policy");
+        fixture.voted()
+                .forEach((name, value) -> assertThat(policy.lines()).contains(name + "=" + value));
+        assertStateIsIntact(fixture, address);
+    }
+
+    /** Asserts what holds both before and after the proposal's deadline. */
+    private void assertStateIsIntact(Fixture fixture, String address) {
+        assertRows(operate(address, "coordinator", "status"), List.of("alpha leads"));
+        assertRows(operate(address, "vote"), List.of(fixture.proposal() + " asha"));
+        String policy = operate(address, "policy");
+        fixture.policy()
+                .forEach((name, value) -> {
+                    if (!fixture.voted().containsKey(name)) {
+                        assertThat(policy.lines()).contains(name + "=" + value);
+                    }
+                });
+        String keys = operate(address, "keys", "list");
+        assertRows(keys, fixture.keyRows());
+        assertThat(keys).doesNotContain("revoked");
+        String ledger = operate(address, "ledger");
+        assertRows(ledger, fixture.ledgerRows());
+        assertThat(ledger).containsPattern("(?m)^asha .* w-one$").contains("together are zero");
+        assertThat(operate(address, "models")).contains(MODEL_NAME);
+    }
+
+    private static void assertRows(String table, List<String> rows) {
+        List<String> lines =
+                table.lines().map(line -> line.strip().replaceAll("\\s+", " ") + " ").toList();
+        for (String row : rows) {
+            assertThat(lines).as(row).anyMatch(line -> line.startsWith(row + " "));
+        }
+    }
+
+    /** Runs a command with the operator key of the coordinator's data folder. */
+    private String operate(String address, String... command) {
+        return run(Map.of("SAHKAR_COORDINATOR", address), command);
+    }
+
+    private String run(Map<String, String> settings, String... command) {
+        Map<String, String> environment = new HashMap<>(settings);
+        environment.put("HOME", scratch.toString());
+        environment.put("SAHKAR_DATA", data().toString());
+        Inside.Run run = Inside.run(environment, command);
+        assertThat(run.exitCode()).as(run.err()).isZero();
+        return run.out();
+    }
+
+    private static PoolState readBackup(Fixture fixture, String path) throws IOException {
+        return PoolBackup.read(Files.readAllBytes(fixture.resolve(path)));
+    }
+
+    private static void assertCompletes(TestPool pool, String key) {
+        try (InferenceClient member =
+                InferenceClient.builder().addresses(List.of(pool.address())).key(key).build()) {
+            String text =
+                    member.complete(Questions.brief(pool.model(), "What is a worker?")).text();
             assertThat(text).containsIgnoringCase("worker");
         }
     }
