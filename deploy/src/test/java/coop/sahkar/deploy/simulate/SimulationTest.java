@@ -3,7 +3,6 @@ package coop.sahkar.deploy.simulate;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
 import coop.sahkar.coordinator.placement.PoolSight;
@@ -11,39 +10,34 @@ import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.StageMessage.Token;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collections;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.TreeMap;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.LongFunction;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
-import java.util.stream.IntStream;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 @Execution(ExecutionMode.CONCURRENT)
 class SimulationTest {
     /** Longer ranges are for the campaign, and for {@code sahkar simulate}. */
     private static final boolean CAMPAIGN = Boolean.getBoolean("sahkar.campaign");
 
-    private static final int SEEDS = CAMPAIGN ? 200 : 40;
-    private static final int ROUGH_SEEDS = CAMPAIGN ? 400 : 80;
-
-    /** However slow the machine is. */
-    private static final int FEWEST_SEEDS = 2;
-
-    /** After which no more worlds begin; the campaign looks at all. */
-    private static final Duration BUDGET = CAMPAIGN ? Duration.ofHours(1) : Duration.ofSeconds(5);
+    private static final int SEEDS = CAMPAIGN ? 200 : 3;
+    private static final int ROUGH_SEEDS = CAMPAIGN ? 400 : 8;
+    private static final int KEPT_SEEDS = CAMPAIGN ? 200 : 12;
 
     private static final long SEED = 98;
 
@@ -59,49 +53,39 @@ class SimulationTest {
     /** A world in which one worker alone does not hold a model. */
     private static final long SEVERAL_STAGES_SEED = 99;
 
-    @Test
-    void manyWorldsKeepEveryPromise() {
-        allKeepEveryPromise(SEEDS, Scenario::small);
+    static LongStream seeds() {
+        return LongStream.rangeClosed(1, SEEDS);
     }
 
-    @Test
-    void answersThatAreHitAgainAndAgainLoseNoToken() {
-        allKeepEveryPromise(ROUGH_SEEDS, Scenario::rough);
+    static LongStream roughSeeds() {
+        return LongStream.rangeClosed(1, ROUGH_SEEDS);
     }
 
-    @Test
-    void whatLiesCompleteAmongWorkersIsServed() {
-        allKeepEveryPromise(SEEDS, Scenario::kept);
+    static LongStream keptSeeds() {
+        return LongStream.rangeClosed(1, KEPT_SEEDS);
     }
 
-    private static void allKeepEveryPromise(int seeds, LongFunction<Scenario> scenario) {
-        long began = System.nanoTime();
-        AtomicInteger next = new AtomicInteger(1);
-        List<String> failures = Collections.synchronizedList(new ArrayList<>());
-        int processors = Runtime.getRuntime().availableProcessors();
-        IntStream.range(0, processors)
-                .parallel()
-                .forEach(_ -> {
-                    int seed = next.getAndIncrement();
-                    while (seed <= seeds && (seed <= FEWEST_SEEDS || inBudget(began))) {
-                        try {
-                            SimulationReport report = Simulation.run(scenario.apply(seed), _ -> {});
-                            assertThat(report.events()).isGreaterThan(1000);
-                        } catch (SimulationFailure failure) {
-                            failures.add(failure.getMessage());
-                        }
-                        seed = next.getAndIncrement();
-                    }
-                });
-        System.out.printf(
-                "%d worlds in %d s%n",
-                Math.min(seeds, next.get() - processors - 1),
-                Duration.ofNanos(System.nanoTime() - began).toSeconds());
-        assertThat(failures.stream().limit(3)).as("%d failed", failures.size()).isEmpty();
+    @ParameterizedTest(name = "seed {0}")
+    @MethodSource("seeds")
+    void manyWorldsKeepEveryPromise(long seed) {
+        assertInvariantsHold(Scenario.small(seed));
     }
 
-    private static boolean inBudget(long beganNanos) {
-        return System.nanoTime() - beganNanos < BUDGET.toNanos();
+    @ParameterizedTest(name = "seed {0}")
+    @MethodSource("roughSeeds")
+    void answersThatAreHitAgainAndAgainLoseNoToken(long seed) {
+        assertInvariantsHold(Scenario.rough(seed));
+    }
+
+    @ParameterizedTest(name = "seed {0}")
+    @MethodSource("keptSeeds")
+    void whatLiesCompleteAmongWorkersIsServed(long seed) {
+        assertInvariantsHold(Scenario.kept(seed));
+    }
+
+    /** The simulation throws {@link SimulationFailure} when an invariant is violated. */
+    private static void assertInvariantsHold(Scenario scenario) {
+        assertThat(Simulation.run(scenario, _ -> {}).events()).isGreaterThan(1000);
     }
 
     @Test
@@ -113,9 +97,10 @@ class SimulationTest {
     }
 
     @Test
-    void theSameSeedGivesTheSameRunInAnyJvm() throws IOException, InterruptedException {
+    void theSameSeedGivesTheSameRunInAnyJvm(@TempDir Path scratch)
+            throws IOException, InterruptedException {
         String here = Long.toHexString(hashOfOneRun());
-        assertThat(inAnotherJvm()).isEqualTo(here);
+        assertThat(inAnotherJvm(scratch.resolve("hash"))).isEqualTo(here);
         assertThat(Long.toHexString(hashOfOneRun(SEED + 1))).isNotEqualTo(here);
     }
 
@@ -381,7 +366,7 @@ class SimulationTest {
                 .traceHash();
     }
 
-    private static String inAnotherJvm() throws IOException, InterruptedException {
+    private static String inAnotherJvm(Path output) throws IOException, InterruptedException {
         Process process =
                 new ProcessBuilder(
                                 ProcessHandle.current().info().command().orElse("java"),
@@ -392,11 +377,15 @@ class SimulationTest {
                                 "-cp",
                                 System.getProperty("java.class.path"),
                                 OneRun.class.getName())
+                        .redirectOutput(output.toFile())
                         .redirectError(ProcessBuilder.Redirect.INHERIT)
                         .start();
-        String printed =
-                new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        assertThat(process.waitFor()).isZero();
-        return printed.strip();
+        try {
+            assertThat(process.waitFor(TestDefaults.HANG)).as("the other JVM exited").isTrue();
+        } finally {
+            process.destroyForcibly();
+        }
+        assertThat(process.exitValue()).isZero();
+        return Files.readString(output).strip();
     }
 }
