@@ -2,36 +2,41 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.client.InferenceClient;
-import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.deploy.network.SmallInternet;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
-import java.net.Inet4Address;
-import java.net.InetAddress;
-import java.net.NetworkInterface;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /**
- * A pool of processes at an address that other machines reach: three coordinators and two workers,
- * encrypted, joined with tokens.
+ * An encrypted pool of three coordinators and two workers, joined with tokens. Each process runs in
+ * a network namespace of its own, so no link is loopback and nothing listens outside the test's
+ * network. Commands that run in this JVM reach the pool over the bridge.
  */
+@SystemStage
 class EncryptedPoolIT {
+    /** Lower than in other tests, because this one kills the leader and waits for an election. */
+    private static final int TIMEOUT_FACTOR = 10;
+
+    private static final int GATEWAY_PORT = 7311;
+    private static final int RAFT_PORT = 7312;
+
     @TempDir private Path scratch = Path.of("");
     private final List<Process> processes = new ArrayList<>();
-    private String host = "";
+    private SmallInternet network;
     private String ca = "";
 
     /** One coordinator: where its data is, where it is reached. */
@@ -44,36 +49,41 @@ class EncryptedPoolIT {
         }
     }
 
+    @BeforeEach
+    void createNetwork() throws IOException {
+        NetworksHere.orSkip("encrypted pools across several machines");
+        network = SmallInternet.create();
+    }
+
     @AfterEach
     void end() throws InterruptedException {
-        for (Process process : processes.reversed()) {
-            process.destroyForcibly().waitFor();
+        try {
+            for (Process process : processes.reversed()) {
+                exitCodeOf(process.destroyForcibly());
+            }
+        } finally {
+            if (network != null) {
+                network.close();
+            }
         }
     }
 
-    /**
-     * An address of this machine's that others reach. Virtual networks, of other tests for example,
-     * come and go, and what is under way there hangs: the network that was there first is none.
-     */
-    private static Optional<String> reachable() throws IOException {
-        return NetworkInterface.networkInterfaces()
-                .sorted(Comparator.comparingInt(NetworkInterface::getIndex))
-                .flatMap(NetworkInterface::inetAddresses)
-                .filter(a -> a instanceof Inet4Address && !a.isLoopbackAddress())
-                .map(InetAddress::getHostAddress)
-                .findFirst();
-    }
-
-    private String freePort() throws IOException {
-        return host + ":" + FreePort.pick(host);
+    /** Adds a machine to the network and returns its address. */
+    private String addMachine(String name) throws IOException {
+        network.join(name);
+        return network.address(name);
     }
 
     private Member member(String name) throws IOException {
-        return new Member(name, scratch.resolve(name).toString(), freePort(), freePort());
+        String host = addMachine(name);
+        String data = scratch.resolve(name).toString();
+        return new Member(name, data, host + ":" + GATEWAY_PORT, host + ":" + RAFT_PORT);
     }
 
     private String ran(String... arguments) {
-        return TestPool.answered(() -> Inside.run(environment(""), arguments));
+        Inside.Run run = Inside.run(environment(""), arguments);
+        assertThat(run.exitCode()).as(run.err()).isZero();
+        return run.out();
     }
 
     private Map<String, String> environment(String key) {
@@ -83,24 +93,57 @@ class EncryptedPoolIT {
 
     /** The same with the right of whoever can read the first coordinator's folder. */
     private String operated(Member first, String... arguments) {
-        List<String> all = new ArrayList<>(List.of(arguments));
-        all.addAll(List.of("-c", first.gateway(), "--data", first.data()));
-        return ran(all.toArray(String[]::new));
+        return ran(withDataOf(first, arguments).toArray(String[]::new));
     }
 
-    private Path start(String name, List<String> arguments) throws IOException {
-        Path out = scratch.resolve(name + ".txt");
+    /** Runs on the coordinator's machine: the CLI sends the data folder's key to no other. */
+    private String operatedLocally(Member first, String... arguments) throws Exception {
+        return succeedOn(first.name(), withDataOf(first, arguments));
+    }
+
+    private static List<String> withDataOf(Member member, String... arguments) {
+        List<String> all = new ArrayList<>(List.of(arguments));
+        all.addAll(List.of("-c", member.gateway(), "--data", member.data()));
+        return all;
+    }
+
+    private ProcessBuilder commandOn(String machine, List<String> arguments) throws IOException {
         ProcessBuilder builder = new Distribution(scratch).command(arguments);
-        processes.add(
-                builder.redirectErrorStream(true)
-                        .redirectOutput(ProcessBuilder.Redirect.to(out.toFile()))
-                        .start());
+        builder.environment().put("SAHKAR_TIMEOUT_FACTOR", Integer.toString(TIMEOUT_FACTOR));
+        return builder.command(network.inside(machine, builder.command()));
+    }
+
+    /** Starts a node and returns the file with its output. */
+    private Path start(String machine, List<String> arguments) throws IOException {
+        Path out = Files.createTempFile(scratch, machine, ".txt");
+        ProcessBuilder builder = commandOn(machine, arguments);
+        processes.add(builder.redirectErrorStream(true).redirectOutput(out.toFile()).start());
         return out;
     }
 
+    private Distribution.Run runOn(String machine, List<String> arguments) throws Exception {
+        Path out = scratch.resolve("out.txt");
+        Path err = scratch.resolve("err.txt");
+        ProcessBuilder builder = commandOn(machine, arguments);
+        Process process = builder.redirectOutput(out.toFile()).redirectError(err.toFile()).start();
+        processes.add(process);
+        int exitCode = exitCodeOf(process);
+        return new Distribution.Run(exitCode, Files.readString(out), Files.readString(err));
+    }
+
+    private String succeedOn(String machine, List<String> arguments) throws Exception {
+        Distribution.Run run = runOn(machine, arguments);
+        assertThat(run.exitCode()).as(run.err()).isZero();
+        return run.out();
+    }
+
+    private static int exitCodeOf(Process process) throws InterruptedException {
+        assertThat(process.waitFor(TestDefaults.HANG)).as("%s exited", process).isTrue();
+        return process.exitValue();
+    }
+
     private static void awaitSaid(Path out, String words) {
-        await().atMost(TestPool.SOON)
-                .untilAsserted(() -> assertThat(Files.readString(out)).contains(words));
+        await().untilAsserted(() -> assertThat(Files.readString(out)).contains(words));
     }
 
     private Path token(Member first, Role role, int uses) throws Exception {
@@ -119,8 +162,6 @@ class EncryptedPoolIT {
 
     @Test
     void whoBelongsServesAndIsServedAndNobodyElse() throws Exception {
-        assumeTrue(reachable().isPresent(), "this machine has no address but loopback");
-        host = reachable().orElseThrow();
         Member first = member("c1");
         Member second = member("c2");
         ca = first.data() + "/coordinator/tls/ca.pem";
@@ -144,11 +185,11 @@ class EncryptedPoolIT {
         publish(first);
         ask(first);
         awaitSaid(last, "is ready");
-        operate(first);
+        operate(first, List.of(first, second, third));
         accounts(first, second.gateway() + "," + third.gateway());
-        founder.destroyForcibly().waitFor();
+        exitCodeOf(founder.destroyForcibly());
         ask(second);
-        Path back = start("c1-again", first.command());
+        Path back = start("c1", first.command());
         awaitSaid(back, "is ready");
         cluster(first, last);
         int said = Files.readString(one).length();
@@ -158,8 +199,7 @@ class EncryptedPoolIT {
         assertThat(operated(first, "identity", "list"))
                 .contains("worker/w1", "client/publisher", "coordinator/c2")
                 .doesNotContain("worker/w2");
-        await().atMost(TestPool.SOON)
-                .until(() -> ran("ledger", "-c", second.gateway(), "--ca", ca).contains("w1"));
+        await().until(() -> ran("ledger", "-c", second.gateway(), "--ca", ca).contains("w1"));
         for (Process process : processes) {
             assertThat(process.info().commandLine().orElse("")).doesNotContain("sahkar-join-");
         }
@@ -175,16 +215,18 @@ class EncryptedPoolIT {
     private Member uninvited(Member first) throws Exception {
         Member third = member("c3");
         List<String> words = third.command("join", first.gateway(), "--expose-without-encryption");
-        Distribution.Run open = new Distribution(scratch).run(words.toArray(String[]::new));
+        Distribution.Run open = runOn(third.name(), words);
         assertThat(open.exitCode()).isNotZero();
         assertThat(open.err()).contains("join with a token", "--join FILE");
         return third;
     }
 
     /** What operators do, by the right of the coordinator's certificate, and users do not. */
-    private void operate(Member first) throws Exception {
+    private void operate(Member first, List<Member> members) throws Exception {
         String status = operated(first, "coordinator", "status");
-        assertThat(status.lines().filter(line -> line.contains(host))).hasSize(3);
+        for (Member member : members) {
+            assertThat(status.lines().filter(line -> line.contains(member.gateway()))).hasSize(1);
+        }
         assertThat(status).contains("leads", "c1", "c2");
         Path file = scratch.resolve("pool.backup");
         operated(first, "coordinator", "backup", file.toString());
@@ -221,23 +263,23 @@ class EncryptedPoolIT {
     }
 
     /** Keys, limits, use, models and books: here by the folder, elsewhere by an operator's key. */
-    private void accounts(Member first, String others) {
-        String key = operated(first, "keys", "create", "--account", "asha").strip();
+    private void accounts(Member first, String others) throws Exception {
+        String key = operatedLocally(first, "keys", "create", "--account", "asha").strip();
         String operator =
-                operated(first, "keys", "create", "--account", "olga", "--role", "operator")
+                operatedLocally(first, "keys", "create", "--account", "olga", "--role", "operator")
                         .strip();
         assertThat(key).startsWith("sk-");
-        operated(first, "policy", "set", "tiers.member.tokens_per_day=2000000");
-        assertThat(operated(first, "policy")).contains("2000000");
-        assertThat(operated(first, "keys", "list")).contains("asha");
+        operatedLocally(first, "policy", "set", "tiers.member.tokens_per_day=2000000");
+        assertThat(operatedLocally(first, "policy")).contains("2000000");
+        assertThat(operatedLocally(first, "keys", "list")).contains("asha");
         String model =
-                operated(first, "models")
+                operatedLocally(first, "models")
                         .lines()
                         .map(line -> line.split(" ", 2)[0])
                         .filter(name -> name.startsWith("sahkar-tiny"))
                         .findFirst()
                         .orElseThrow();
-        assertThat(operated(first, "models", "withdraw", model, "--in", "30d"))
+        assertThat(operatedLocally(first, "models", "withdraw", model, "--in", "30d"))
                 .contains("takes no new requests");
         for (List<String> words :
                 List.of(
@@ -262,7 +304,6 @@ class EncryptedPoolIT {
         String books = scratch.resolve("books.csv").toString();
         assertThat(elsewhere(first, List.of("ledger", "export", books), "").exitCode()).isZero();
         await("the books to have what was asked")
-                .atMost(TestPool.SOON)
                 .until(() ->
                         elsewhere(first, List.of("ledger", "statement", "w1"), "").exitCode() == 0);
         assertThat(Path.of(books)).isNotEmptyFile();
@@ -271,13 +312,12 @@ class EncryptedPoolIT {
     /** The lead is handed on, and a coordinator that is removed ends. */
     private void cluster(Member first, Path last) {
         for (String next : List.of("c2", "c1")) {
-            // A hand-over has two seconds; on a busy machine it is asked for again.
-            await().atMost(TestPool.SOON)
-                    .untilAsserted(() -> {
-                        operated(first, "coordinator", "transfer", next);
-                        assertThat(operated(first, "coordinator", "status").lines())
-                                .anyMatch(line -> line.matches(next + " +leads.*"));
-                    });
+            operated(first, "coordinator", "transfer", next);
+            // As a follower, the first coordinator learns of the new leader with its next
+            // heartbeat.
+            await().untilAsserted(() ->
+                    assertThat(operated(first, "coordinator", "status").lines())
+                            .anyMatch(line -> line.matches(next + " +leads.*")));
         }
         operated(first, "coordinator", "remove", "c3");
         awaitSaid(last, "was removed");
@@ -295,25 +335,22 @@ class EncryptedPoolIT {
                 "publisher",
                 "--data",
                 publisher);
-        process(
-                "publish",
-                Distribution.bundledModel().toString(),
-                "--min-stages",
-                "2",
-                "-c",
-                first.gateway(),
-                "--ca",
-                ca,
-                "--data",
-                publisher,
-                "--listen",
-                host + ":0");
-    }
-
-    /** Runs a command in a process of its own. */
-    private void process(String... arguments) throws Exception {
-        Distribution.Run run = new Distribution(scratch).run(arguments);
-        assertThat(run.exitCode()).as(run.err()).isZero();
+        String host = addMachine("publisher");
+        succeedOn(
+                "publisher",
+                List.of(
+                        "publish",
+                        Distribution.bundledModel().toString(),
+                        "--min-stages",
+                        "2",
+                        "-c",
+                        first.gateway(),
+                        "--ca",
+                        ca,
+                        "--data",
+                        publisher,
+                        "--listen",
+                        host + ":0"));
     }
 
     private void ask(Member member) {
@@ -329,6 +366,7 @@ class EncryptedPoolIT {
     }
 
     private Path worker(String id, Path token) throws IOException {
+        String host = addMachine(id);
         return start(
                 id,
                 List.of(
