@@ -9,9 +9,11 @@ import java.net.ServerSocket;
 import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -20,6 +22,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class SahkarTest {
     @TempDir private Path folder = Path.of("");
+    @AutoClose private final ClosedPorts closed = new ClosedPorts();
 
     @ParameterizedTest
     @ValueSource(
@@ -65,8 +68,8 @@ class SahkarTest {
     }
 
     @Test
-    void nobodyThereHasItsOwnExitCode() throws IOException {
-        String address = "127.0.0.1:" + unusedPort();
+    void nobodyThereHasItsOwnExitCode() {
+        String address = closed.address();
         for (String command : new String[] {"models", "status"}) {
             Inside.Run result = run(command, "--coordinator", address);
             assertThat(result.exitCode()).isEqualTo(ExitCode.UNREACHABLE);
@@ -76,9 +79,9 @@ class SahkarTest {
 
     @Test
     void theCommandLineGoesBeforeTheEnvironmentAndThatBeforeTheFile() throws IOException {
-        String file = "127.0.0.1:" + unusedPort();
-        String environment = "127.0.0.1:" + unusedPort();
-        String flag = "127.0.0.1:" + unusedPort();
+        String file = closed.address();
+        String environment = closed.address();
+        String flag = closed.address();
         Path settings = Files.writeString(folder.resolve("s.properties"), "coordinator=" + file);
         String config = "--config=" + settings;
         Map<String, String> set = Map.of("SAHKAR_COORDINATOR", environment);
@@ -89,9 +92,9 @@ class SahkarTest {
     }
 
     @Test
-    void aSettingMayBeForOneCommand() throws IOException {
-        String all = "127.0.0.1:" + unusedPort();
-        String one = "127.0.0.1:" + unusedPort();
+    void aSettingMayBeForOneCommand() {
+        String all = closed.address();
+        String one = closed.address();
         Map<String, String> set =
                 Map.of("SAHKAR_COORDINATOR", all, "SAHKAR_STATUS_COORDINATOR", one);
         assertThat(run(set, "status").err()).contains(one);
@@ -124,7 +127,7 @@ class SahkarTest {
 
     @Test
     void ofTwoLinesThatSetTheSameTheLastCounts() throws IOException {
-        String there = "127.0.0.1:" + unusedPort();
+        String there = closed.address();
         String lines = "; old\nCOORDINATOR=nowhere.invalid\n; new\ncoordinator=" + there;
         Path settings = Files.writeString(folder.resolve("s"), lines);
         assertThat(run("models", "--config", settings.toString()).err())
@@ -148,7 +151,7 @@ class SahkarTest {
     @ParameterizedTest
     @ValueSource(strings = {"UTF-8", "UTF-16LE", "UTF-16BE"})
     void settingsAreReadAsPeopleSaveThem(String charset) throws IOException {
-        String there = "127.0.0.1:" + unusedPort();
+        String there = closed.address();
         String saved = "\uFEFFcoordinator = %s\r\n# मेरा\r\n".formatted(there);
         Path settings = Files.writeString(folder.resolve("s"), saved, Charset.forName(charset));
         Inside.Run result = run("models", "--config", settings.toString());
@@ -194,7 +197,7 @@ class SahkarTest {
                 "models.coordinator=%s\nworker.memory=\nkey="
             })
     void settingsMayBeWrittenAsElsewhere(String lines) throws IOException {
-        String there = "127.0.0.1:" + unusedPort();
+        String there = closed.address();
         Path settings = Files.writeString(folder.resolve("s"), lines.formatted(there));
         Inside.Run result = run("models", "--config", settings.toString());
         assertThat(result.err()).contains("at " + there + ": nothing listens").hasLineCount(1);
@@ -203,9 +206,14 @@ class SahkarTest {
     @Test
     void anEmptySettingStandsForWhatIsBuiltIn() throws IOException {
         Path settings = Files.writeString(folder.resolve("s"), "coordinator=nowhere.invalid");
-        String data = folder.resolve("none").toString();
-        Map<String, String> set = Map.of("SAHKAR_COORDINATOR", "", "SAHKAR_DATA", data);
+        // The built-in default is the address that this machine's coordinator last listened on.
+        String local = closed.address();
+        Path coordinator = Files.createDirectory(folder.resolve("coordinator"));
+        new KeptAddresses(Endpoint.parse(local), List.of(), false).write(coordinator);
+        Map<String, String> set =
+                Map.of("SAHKAR_COORDINATOR", "", "SAHKAR_DATA", folder.toString());
         assertThat(run(set, "models", "--config", settings.toString()).err())
+                .contains(local)
                 .doesNotContain("nowhere.invalid", "is not a coordinator's address");
     }
 
@@ -231,7 +239,7 @@ class SahkarTest {
         assertThat(Folders.atHome("~/x")).isEqualTo(home + "/x");
         assertThat(Folders.atHome("~x/~")).isEqualTo("~x/~");
         assertThat(
-                        run(
+                        runIsolated(
                                         "publish",
                                         "--config=" + settings,
                                         Distribution.bundledModel().toString())
@@ -275,9 +283,18 @@ class SahkarTest {
     void nothingIsFoundedWhereNothingCanListen() throws IOException {
         try (ServerSocket taken = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             String at = "127.0.0.1:" + taken.getLocalPort();
-            for (String option : new String[] {"--listen", "--raft-listen"}) {
-                String[] line = {"coordinator", "init", "--data", folder.toString(), option, at};
-                Inside.Run result = run(line);
+            String any = "127.0.0.1:0";
+            for (List<String> addresses : List.of(List.of(at, any), List.of(any, at))) {
+                Inside.Run result =
+                        run(
+                                "coordinator",
+                                "init",
+                                "--data",
+                                folder.toString(),
+                                "--listen",
+                                addresses.getFirst(),
+                                "--raft-listen",
+                                addresses.getLast());
                 assertThat(result.exitCode()).isEqualTo(ExitCode.FAILED);
                 assertThat(result.err()).contains("cannot listen at", at, "--raft-listen");
                 assertThat(folder).isEmptyDirectory();
@@ -291,7 +308,7 @@ class SahkarTest {
         assertThat(run("coordinator", "restore", absent, "--data", folder.toString()).err())
                 .contains(absent + " cannot be read: there is no such file");
         String file = Files.writeString(folder.resolve("file"), "").toString();
-        assertThat(run("worker", "--data", file).err())
+        assertThat(runIsolated("worker", "--data", file).err())
                 .containsPattern("cannot be made \\((?!/).+\\); choose another with --data");
     }
 
@@ -302,7 +319,8 @@ class SahkarTest {
         String founder =
                 "sahkar coordinator 1\nfirst\ngroup 9392cc5f-451a-47af-a9e8-8703c7e9cbca\n";
         Files.writeString(own.resolve("identity"), founder);
-        Inside.Run result = run("coordinator", "join", "127.0.0.1:1", "--data", folder.toString());
+        Inside.Run result =
+                run("coordinator", "join", closed.address(), "--data", folder.toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(result.err()).contains("a pool of its own", "first", "--data");
     }
@@ -311,7 +329,7 @@ class SahkarTest {
     @Test
     void whoSaysHttpsIsNotServedWithoutEncryption() {
         Map<String, String> nobody = Map.of("XDG_DATA_HOME", folder.toString());
-        String at = "https://127.0.0.1:1/v1";
+        String at = "https://" + closed.address() + "/v1";
         for (String command : new String[] {"status", "worker", "models"}) {
             Inside.Run result = Inside.run(nobody, command, "-c", at);
             assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
@@ -330,14 +348,14 @@ class SahkarTest {
         assertThat(coordinator.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(coordinator.err()).startsWith("coordinator: starting at " + any);
         assertThat(coordinator.out()).isEmpty();
-        Inside.Run worker = run("worker", "--data", data, "--llama", folder + "/absent");
+        Inside.Run worker = runIsolated("worker", "--data", data, "--llama", folder + "/absent");
         assertThat(worker.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(worker.err()).startsWith("worker: starting ...");
     }
 
     @Test
     void aFileThatIsNotThereCannotBePublished() {
-        Inside.Run result = run("publish", folder.resolve("no.gguf").toString());
+        Inside.Run result = runIsolated("publish", folder.resolve("no.gguf").toString());
         assertThat(result.exitCode()).isEqualTo(ExitCode.USAGE);
         assertThat(result.err()).contains("no.gguf");
     }
@@ -345,17 +363,18 @@ class SahkarTest {
     @Test
     void whatIsNoModelIsRefusedWithWhatToTakeInstead() throws IOException {
         Path text = Files.writeString(folder.resolve("README.md"), "# A model\n\nRead me first.");
-        Inside.Run file = run("publish", text.toString());
+        Inside.Run file = runIsolated("publish", text.toString());
         assertThat(file.exitCode()).isEqualTo(ExitCode.FAILED);
         assertThat(file.err()).contains("README.md", "name a file that ends in .gguf");
-        assertThat(run("publish", folder.toString()).err()).contains("without a GGUF file; name");
+        assertThat(runIsolated("publish", folder.toString()).err())
+                .contains("without a GGUF file; name");
         Files.copy(text, folder.resolve("b.gguf"));
         Files.copy(text, folder.resolve("a-00001-of-00002.gguf"));
         Files.copy(text, folder.resolve("a-00002-of-00002.gguf"));
-        assertThat(run("publish", folder.toString()).err())
+        assertThat(runIsolated("publish", folder.toString()).err())
                 .contains("several models; name one of its files: a-0000", ", b.gguf.");
         Files.delete(folder.resolve("b.gguf"));
-        assertThat(run("publish", folder.toString()).err()).contains("a-0000", "is a text");
+        assertThat(runIsolated("publish", folder.toString()).err()).contains("a-0000", "is a text");
     }
 
     @Test
@@ -369,7 +388,7 @@ class SahkarTest {
                     {"keep one", "--none", "Only draft takes a second model"}
                 }) {
             String line = "models %s %s".formatted(words[0], words[1]).strip();
-            Inside.Run result = run(line.split(" +"));
+            Inside.Run result = runIsolated(line.split(" +"));
             assertThat(result.exitCode()).as(line).isEqualTo(ExitCode.USAGE);
             assertThat(result.err()).as(line).contains(words[2]);
         }
@@ -403,9 +422,9 @@ class SahkarTest {
         return Inside.run(environment, arguments);
     }
 
-    private static int unusedPort() throws IOException {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        }
+    /** Keeps a command away from the default coordinator address and the user's data folder. */
+    private Inside.Run runIsolated(String... arguments) {
+        String data = folder.resolve("data").toString();
+        return run(Map.of("SAHKAR_COORDINATOR", closed.address(), "SAHKAR_DATA", data), arguments);
     }
 }

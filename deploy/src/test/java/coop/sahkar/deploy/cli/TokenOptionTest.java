@@ -9,6 +9,7 @@ import coop.sahkar.proto.tls.JoinToken;
 import coop.sahkar.proto.tls.NodeFolder;
 import coop.sahkar.proto.tls.NodeName;
 import coop.sahkar.proto.tls.Role;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -17,6 +18,7 @@ import java.security.PublicKey;
 import java.security.SecureRandom;
 import java.security.cert.X509Certificate;
 import java.util.List;
+import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -51,7 +53,7 @@ class TokenOptionTest {
 
     @Test
     void aWorkerSaysWhetherItsTokenIsUsed() throws Exception {
-        long now = System.currentTimeMillis();
+        long now = TestDefaults.TIME.unixMillis();
         CertificateAuthority forest =
                 CertificateAuthority.create("forest", now, new SecureRandom());
         KeyPair pair = Credentials.newKey();
@@ -88,14 +90,13 @@ class TokenOptionTest {
 
     private static String token() {
         SecureRandom random = new SecureRandom();
+        byte[] secret = new byte[JoinToken.SECRET_BYTES];
+        new Random(1).nextBytes(secret);
         try {
             CertificateAuthority authority =
-                    CertificateAuthority.create("forest", System.currentTimeMillis(), random);
+                    CertificateAuthority.create("forest", TestDefaults.TIME.unixMillis(), random);
             return JoinToken.of(
-                            List.of("127.0.0.1:7311"),
-                            authority.certificate(),
-                            random.generateSeed(JoinToken.SECRET_BYTES),
-                            Role.WORKER)
+                            List.of("127.0.0.1:7311"), authority.certificate(), secret, Role.WORKER)
                     .text();
         } catch (Exception e) {
             throw new AssertionError(e);

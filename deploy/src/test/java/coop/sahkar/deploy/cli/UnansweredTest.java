@@ -9,11 +9,14 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.util.Map;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class UnansweredTest {
+    @AutoClose private final ClosedPorts closed = new ClosedPorts();
+
     @ParameterizedTest
     @CsvSource({
         "NO_SUCH_MACHINE, false, '', no machine is called",
@@ -45,32 +48,27 @@ class UnansweredTest {
     })
     void whoListensIsToldByWhatItSays(String says, WhoAnswers who) throws IOException {
         try (ServerSocket listener = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
-            Thread.ofVirtual().start(() -> answer(listener, says));
+            Thread.ofPlatform().daemon().start(() -> answer(listener, says));
             assertThat(WhoAnswers.at(at(listener.getLocalPort()))).isEqualTo(who);
         }
     }
 
     private static void answer(ServerSocket listener, String says) {
-        try {
-            while (true) {
-                try (Socket caller = listener.accept()) {
-                    caller.getInputStream().readNBytes(10);
-                    caller.getOutputStream().write(says.getBytes(StandardCharsets.US_ASCII));
-                    caller.shutdownOutput();
-                    caller.getInputStream().readAllBytes();
-                }
+        while (!listener.isClosed()) {
+            try (Socket caller = listener.accept()) {
+                caller.getInputStream().readNBytes(10);
+                caller.getOutputStream().write(says.getBytes(StandardCharsets.US_ASCII));
+                caller.shutdownOutput();
+                caller.getInputStream().readAllBytes();
+            } catch (IOException expected) {
+                // The probe resets a connection without reading all of it, or the test has ended.
             }
-        } catch (IOException closed) {
-            assertThat(listener.isClosed()).isTrue();
         }
     }
 
     @Test
-    void whereNothingListensEveryCommandSaysSo() throws IOException {
-        int port;
-        try (ServerSocket listener = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            port = listener.getLocalPort();
-        }
+    void whereNothingListensEveryCommandSaysSo() {
+        int port = closed.port();
         assertThat(WhoAnswers.at(at(port))).isEqualTo(WhoAnswers.NOTHING_LISTENS);
         for (String command :
                 new String[] {"status", "models", "keys", "policy", "ledger", "workers", "usage"}) {

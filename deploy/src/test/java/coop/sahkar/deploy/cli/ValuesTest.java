@@ -2,13 +2,13 @@ package coop.sahkar.deploy.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.assertj.core.api.Assumptions.assumeThat;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.deploy.e2e.NetworksHere;
+import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
-import java.net.Inet4Address;
 import java.net.InetAddress;
-import java.net.NetworkInterface;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -112,15 +112,15 @@ class ValuesTest {
 
     /** Workers of other machines fetch from whoever publishes. */
     @Test
+    @SystemStage
     void whoPublishesListensWhereTheCoordinatorSeesIt() throws IOException {
-        Optional<InetAddress> outside =
-                NetworkInterface.networkInterfaces()
-                        .flatMap(NetworkInterface::inetAddresses)
-                        .filter(Inet4Address.class::isInstance)
-                        .filter(address -> !address.isLoopbackAddress())
-                        .findFirst();
-        assumeThat(outside).isPresent();
-        String host = outside.orElseThrow().getHostAddress();
+        NetworksHere.orSkip("non-loopback addresses");
+        try (SmallInternet network = SmallInternet.create()) {
+            assertPublisherChooses(network.here());
+        }
+    }
+
+    private static void assertPublisherChooses(String host) {
         List<String> notes = new ArrayList<>();
         ListenOptions listen = new ListenOptions();
         listen.facing(new CoordinatorAddress("127.0.0.1", 7311), true, notes::add);
@@ -138,13 +138,22 @@ class ValuesTest {
     }
 
     @Test
-    void allAddressesAreReachedUnderTheMachinesName() throws UnknownHostException {
-        String machine = InetAddress.getLocalHost().getHostName();
-        assertThat(new Endpoint("0.0.0.0", 7311).advertised())
-                .isEqualTo(new Endpoint(machine, 7311));
-        assertThat(new Endpoint("::", 7311).advertised()).isEqualTo(new Endpoint(machine, 7311));
+    void allAddressesAreReachedUnderTheMachinesName() {
+        for (String wildcard : List.of("0.0.0.0", "::")) {
+            assertThat(new Endpoint(wildcard, 7311).advertised())
+                    .isEqualTo(new Endpoint(hostName().orElse(wildcard), 7311));
+        }
         assertThat(new Endpoint("127.0.0.1", 7311).advertised())
                 .isEqualTo(new Endpoint("127.0.0.1", 7311));
+    }
+
+    /** Empty if this machine's name does not resolve. */
+    private static Optional<String> hostName() {
+        try {
+            return Optional.of(InetAddress.getLocalHost().getHostName());
+        } catch (UnknownHostException e) {
+            return Optional.empty();
+        }
     }
 
     @ParameterizedTest

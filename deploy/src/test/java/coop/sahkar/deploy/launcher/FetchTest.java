@@ -4,11 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -26,8 +27,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 /**
  * What a machine without a JDK or Maven does: the scripts as they are, with small tools of the same
  * shape from a site of this machine. What the scripts may call lies in a folder of its own, so that
- * a test can leave something out.
+ * a test can leave something out. It needs curl, wget, flock and unshare, which the demo does not.
  */
+@SystemStage
 class FetchTest {
     private static final Path SCRIPTS = Path.of("src/main/launcher").toAbsolutePath();
 
@@ -40,7 +42,6 @@ class FetchTest {
                             .split(" ", -1));
 
     private static final String JDK = "jdk-25.0.9+1";
-    private static final Duration SOON = Duration.ofMinutes(2);
 
     @TempDir private Path folder = Path.of("");
     private Path tools = Path.of("");
@@ -52,7 +53,7 @@ class FetchTest {
     /** A script that runs. */
     private record Running(Process process, Path out, Path err) {
         Run end() throws IOException, InterruptedException {
-            int code = process.waitFor();
+            int code = exitCodeOf(process);
             return new Run(code, Files.readString(out).strip(), Files.readString(err));
         }
     }
@@ -143,11 +144,11 @@ class FetchTest {
         site.hold = new CountDownLatch(1);
         Running first =
                 start(List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk"), "first");
-        await().atMost(SOON).until(() -> partBytes() > 0);
+        await().until(() -> partBytes() > 0);
         Stream.concat(Stream.of(first.process().toHandle()), first.process().descendants())
                 .toList()
                 .forEach(ProcessHandle::destroyForcibly);
-        int _ = first.process().waitFor();
+        int _ = exitCodeOf(first.process());
         assertThat(cache.resolve("jdk")).doesNotExist();
         site.hold.countDown();
 
@@ -164,10 +165,9 @@ class FetchTest {
         site.hold = new CountDownLatch(1);
         List<String> command = List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk");
         Running first = start(command, "first");
-        await().atMost(SOON).until(() -> !site.begun.isEmpty());
+        await().until(() -> !site.begun.isEmpty());
         Running second = start(command, "second");
-        await().atMost(SOON)
-                .until(() -> Files.readString(second.err()).contains("another terminal"));
+        await().until(() -> Files.readString(second.err()).contains("another terminal"));
         site.hold.countDown();
 
         assertThat(first.end().out()).isNotEmpty().isEqualTo(second.end().out());
@@ -337,9 +337,18 @@ class FetchTest {
                 new ProcessBuilder("tar", "-czf", archive.toString(), "-C", folder.toString(), name)
                         .inheritIO()
                         .start();
-        assertThat(tar.waitFor()).isZero();
+        assertThat(exitCodeOf(tar)).isZero();
         Files.move(folder.resolve(name), Files.createTempDirectory(folder, "packed").resolve(name));
         return Files.readAllBytes(archive);
+    }
+
+    private static int exitCodeOf(Process process) throws InterruptedException {
+        if (!process.waitFor(TestDefaults.HANG)) {
+            process.descendants().forEach(ProcessHandle::destroyForcibly);
+            process.destroyForcibly();
+            throw new AssertionError("the process hangs: " + process);
+        }
+        return process.exitValue();
     }
 
     private static void write(Path script, String text) throws IOException {

@@ -11,8 +11,8 @@ import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.identity.Founding;
-import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.Machine;
 import coop.sahkar.worker.agent.WorkerListener;
 import coop.sahkar.worker.agent.WorkerNode;
@@ -28,7 +28,6 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -42,7 +41,6 @@ import javax.net.ssl.TrustManager;
 /** What coordinators and a worker show to Prometheus once they have answered a question. */
 final class ShownMetrics {
     private static final Path MODEL = Path.of("src/main/models/sahkar-tiny/sahkar-tiny-Q8_0.gguf");
-    private static final Duration PATIENCE = Duration.ofMinutes(5);
     private static final GatewayOptions DOOR = GatewayOptions.defaults().at("127.0.0.1", 0);
     private static final Pattern SAMPLE =
             Pattern.compile("(?m)^([A-Za-z_:][\\w:]*)(\\{.*})? \\S+$");
@@ -65,7 +63,7 @@ final class ShownMetrics {
 
     private void pool(Path scratch) throws Exception {
         CoordinatorOptions options = CoordinatorOptions.single("c1", scratch.resolve("c1"));
-        try (Coordinator coordinator = Coordinator.start(options, Time.system());
+        try (Coordinator coordinator = Coordinator.start(options, TestDefaults.TIME);
                 Gateway gateway = Gateway.start(coordinator, DOOR)) {
             String address = "127.0.0.1:" + gateway.port();
             coordinator.announce(address);
@@ -73,7 +71,7 @@ final class ShownMetrics {
                             WorkerNode.start(
                                     worker(scratch.resolve("w1"), address),
                                     WorkerListener.SILENT,
-                                    Time.system());
+                                    TestDefaults.TIME);
                     InferenceClient client = InferenceClient.connect(address)) {
                 ask(client, address);
                 HttpClient browser =
@@ -98,17 +96,17 @@ final class ShownMetrics {
     private static void ask(InferenceClient client, String address) throws Exception {
         PublishOptions options = PublishOptions.local(List.of(address));
         try (Publication publication = Publisher.publish(MODEL, options, Progress.NONE)) {
-            await().atMost(PATIENCE)
-                    .until(() -> client.models().stream().anyMatch(ModelInfo::ready));
+            await().until(() -> client.models().stream().anyMatch(ModelInfo::ready));
             client.complete(InferenceRequest.ask(publication.modelId(), "What is a worker?"));
         }
     }
 
     /** A coordinator of a co-operative shows its certificate's last day, too. */
     private void encrypted(Path data) throws Exception {
-        Founding.found(data, "forest", "c2", List.of("127.0.0.1"), System.currentTimeMillis());
+        Founding.found(data, "forest", "c2", List.of("127.0.0.1"), TestDefaults.TIME.unixMillis());
         try (Coordinator coordinator =
-                        Coordinator.start(CoordinatorOptions.single("c2", data), Time.system());
+                        Coordinator.start(
+                                CoordinatorOptions.single("c2", data), TestDefaults.TIME);
                 Gateway gateway = Gateway.start(coordinator, DOOR)) {
             TrustManager trust =
                     coordinator.transport().tls().orElseThrow().trust(PeerRule.COORDINATOR);
@@ -120,7 +118,7 @@ final class ShownMetrics {
     }
 
     private void read(HttpClient browser, URI page) throws Exception {
-        HttpRequest request = HttpRequest.newBuilder(page).timeout(PATIENCE).build();
+        HttpRequest request = HttpRequest.newBuilder(page).timeout(TestDefaults.HANG).build();
         HttpResponse<String> reply = browser.send(request, HttpResponse.BodyHandlers.ofString());
         assertThat(reply.statusCode()).isEqualTo(200);
         Matcher sample = SAMPLE.matcher(reply.body());
