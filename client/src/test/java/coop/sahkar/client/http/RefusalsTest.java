@@ -1,5 +1,6 @@
 package coop.sahkar.client.http;
 
+import static coop.sahkar.testing.TestDefaults.TIME;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
 
@@ -11,14 +12,11 @@ import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.provider.FailureKind;
 import coop.sahkar.client.routing.Policy;
 import java.io.IOException;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Refusals as services write them: what each means, and that the next provider answers. */
-@Timeout(value = 10, unit = TimeUnit.MINUTES)
 class RefusalsTest {
     private static final InferenceRequest QUESTION =
             InferenceRequest.ask("m", "Who?")
@@ -166,9 +164,11 @@ class RefusalsTest {
         coop.sahkar.client.provider.Provider[] providers =
                 new coop.sahkar.client.provider.Provider[services.length];
         for (int i = 0; i < services.length; i++) {
-            providers[i] = OpenAiProvider.at(services[i].url()).name("service-" + i).build();
+            providers[i] =
+                    OpenAiProvider.at(services[i].url()).time(TIME).name("service-" + i).build();
         }
         return InferenceClient.builder()
+                .time(TIME)
                 .providers(providers)
                 .policy(Policy.FALLBACK.retries(0))
                 .build();
