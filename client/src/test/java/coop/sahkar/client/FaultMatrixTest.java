@@ -15,6 +15,7 @@ import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ProblemCode;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
 import java.io.Closeable;
@@ -123,7 +124,7 @@ class FaultMatrixTest {
 
     private static Maker refused(BiFunction<String, Time, Provider> provider) {
         return time -> {
-            ClosedPort closed = new ClosedPort();
+            ReservedPort closed = new ReservedPort();
             return new First(provider.apply(closed.url(), time), closed);
         };
     }

@@ -15,6 +15,7 @@ import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.ProblemCode;
 import coop.sahkar.proto.v1.ResumePoint;
 import coop.sahkar.proto.v1.Started;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
 import java.io.IOException;
@@ -149,7 +150,7 @@ class InferenceClientTest {
     void tokensAreCountedByWhoeverHasTheModelAndElseGuessed() throws IOException {
         try (FakePool pool = FakePool.saying("x");
                 InferenceClient client = connect(pool.address());
-                ClosedPort closed = new ClosedPort();
+                ReservedPort closed = new ReservedPort();
                 InferenceClient other =
                         InferenceClient.builder()
                                 .providers(OpenAiProvider.at(closed.url()).build())
@@ -385,7 +386,7 @@ class InferenceClientTest {
                     out.onNext(FakePool.failed(ProblemCode.PROBLEM_CODE_MODEL_INCOMPLETE, "", 0));
                     out.onCompleted();
                 };
-        try (ClosedPort away = new ClosedPort();
+        try (ReservedPort away = new ReservedPort();
                 FakePool pool = new FakePool(lacks);
                 InferenceClient client = connect(pool.address(), away.address())) {
             assertThatThrownBy(() -> client.complete(QUESTION))
@@ -396,7 +397,7 @@ class InferenceClientTest {
 
     @Test
     void nobodyThere() throws IOException {
-        try (ClosedPort closed = new ClosedPort();
+        try (ReservedPort closed = new ReservedPort();
                 InferenceClient client = connect(closed.address())) {
             String address = closed.address();
             assertThatThrownBy(() -> client.complete(QUESTION))
@@ -410,7 +411,7 @@ class InferenceClientTest {
 
     @Test
     void theSecondCoordinatorAnswersAndIsAskedFirstFromThenOn() throws IOException {
-        try (ClosedPort first = new ClosedPort();
+        try (ReservedPort first = new ReservedPort();
                 FakePool second = FakePool.saying("here");
                 InferenceClient client = connect(first.address(), second.address())) {
             assertThat(client.complete(QUESTION).text()).isEqualTo("here");

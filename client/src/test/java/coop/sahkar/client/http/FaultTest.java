@@ -8,7 +8,6 @@ import static org.assertj.core.api.Assertions.catchThrowableOfType;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.ClientClock;
-import coop.sahkar.client.ClosedPort;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
@@ -23,6 +22,7 @@ import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Patience;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.client.routing.Policy;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.time.Duration;
@@ -194,7 +194,7 @@ class FaultTest {
 
     @Test
     void nobodyListens() throws IOException {
-        try (ClosedPort closed = new ClosedPort();
+        try (ReservedPort closed = new ReservedPort();
                 InferenceClient client = clock.client(QUICK, service(closed.url()).build())) {
             InferenceException failure =
                     catchThrowableOfType(InferenceException.class, () -> client.complete(QUESTION));

@@ -7,13 +7,13 @@ import coop.sahkar.proto.v1.ReachGrpc;
 import coop.sahkar.proto.v1.WhoReply;
 import coop.sahkar.proto.v1.WhoRequest;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.stub.StreamObserver;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -45,13 +45,11 @@ class DialBackTest {
     @Test
     void aWorkerThatWasNotFoundIsFoundLater() throws Exception {
         Thread thread;
-        try (Socket refusing = new Socket()) {
-            refusing.setReuseAddress(true);
-            refusing.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
-            thread = dial("w", refusing.getLocalPort());
+        try (ReservedPort refusing = new ReservedPort()) {
+            thread = dial("w", refusing.port());
             time.awaitSleepers(1);
             assertThat(verdicts.getFirst()).get().asString().contains("nobody answers");
-            serve("w", refusing.getLocalPort());
+            serve("w", refusing.port());
         }
         time.advance(Duration.ofMillis(DialBack.PAUSE_MILLIS - 1));
         assertThat(verdicts).hasSize(1);

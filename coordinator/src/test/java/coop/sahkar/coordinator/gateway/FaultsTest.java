@@ -6,13 +6,11 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.coordinator.routing.Prospect;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.RunRequest;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import io.grpc.Status;
 import java.io.IOException;
 import java.io.InputStream;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.net.http.HttpResponse;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -83,9 +81,8 @@ class FaultsTest {
 
     @Test
     void aHeadThatCannotBeReachedIsPassedOver() throws IOException {
-        try (Socket notListening = new Socket()) {
-            notListening.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
-            fixture.pool.add("gone", "127.0.0.1:" + notListening.getLocalPort());
+        try (ReservedPort closed = new ReservedPort()) {
+            fixture.pool.add("gone", closed.address());
             fixture.pool.add("nonsense", "no endpoint");
             fixture.head("b", ScriptedHead.saying("fine"));
             assertThat(caller.chat(GatewayFixture.chat("")).body()).contains("fine");

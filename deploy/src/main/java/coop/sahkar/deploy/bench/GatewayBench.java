@@ -2,6 +2,7 @@ package coop.sahkar.deploy.bench;
 
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.net.InetAddress;
@@ -46,12 +47,13 @@ public final class GatewayBench implements AutoCloseable {
 
     /**
      * @param steps is told what is being done
+     * @param time the gateway's clock; its timeout factor also stretches the waits here
      */
-    public GatewayBench(Plan plan, Consumer<String> steps) throws IOException {
+    public GatewayBench(Plan plan, Consumer<String> steps, Time time) throws IOException {
         this.plan = plan;
         this.steps = steps;
         this.head = new PacedHead(plan.perSecond());
-        this.pool = new OneHeadPool(head.endpoint());
+        this.pool = new OneHeadPool(head.endpoint(), time);
         this.gateway = Gateway.start(pool, GatewayOptions.defaults().at("127.0.0.1", 0));
         this.address = new InetSocketAddress(InetAddress.getLoopbackAddress(), gateway.port());
     }
@@ -121,7 +123,9 @@ public final class GatewayBench implements AutoCloseable {
     /** Until no head gets rid of anything more for readers that take nothing. */
     private void awaitHeldBack() throws InterruptedException {
         long before = -1;
-        long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(START_MILLIS);
+        long deadline =
+                System.nanoTime()
+                        + TimeUnit.MILLISECONDS.toNanos(pool.time().stretch(START_MILLIS));
         while (before != heldBackBytes()) {
             if (System.nanoTime() - deadline > 0) {
                 faults.add("slow readers were not held back");
@@ -141,7 +145,8 @@ public final class GatewayBench implements AutoCloseable {
     }
 
     private void await(String what, long millis, BooleanSupplier come) throws InterruptedException {
-        long deadline = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(millis);
+        long deadline =
+                System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(pool.time().stretch(millis));
         while (!come.getAsBoolean()) {
             if (System.nanoTime() - deadline > 0) {
                 faults.add("after %d s it did not come that %s".formatted(millis / 1000, what));

@@ -51,6 +51,7 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
      */
     private static final int MOST_GENERATIONS = 1 << 20;
 
+    private final Time time;
     private final String endpoint;
     private final RepairLog repairLog = new RepairLog(() -> 0);
     private final AtomicLong sessions = new AtomicLong();
@@ -68,7 +69,8 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     /**
      * @param endpoint where its worker listens, {@code host:port}
      */
-    OneHeadPool(String endpoint) {
+    OneHeadPool(String endpoint, Time time) {
+        this.time = time;
         this.endpoint = endpoint;
     }
 
@@ -129,7 +131,7 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
 
     @Override
     public Time time() {
-        return Time.system();
+        return time;
     }
 
     @Override

@@ -146,7 +146,7 @@ final class CoordinatorCommand extends Subcommand {
                 run.join(token.token(), newId, this::note);
                 if (!Membership.in(run.place()).present()
                         && (PoolAddress.encrypted(through)
-                                || WhoAnswers.at(gateway) == WhoAnswers.ENCRYPTED)) {
+                                || WhoAnswers.at(gateway, run.time()) == WhoAnswers.ENCRYPTED)) {
                     throw new CommandFailure(
                             ExitCode.FAILED,
                             "The coordinator at %s speaks encrypted only: join with a token, --join FILE; 'sahkar identity token --role coordinator' on its machine makes one."

@@ -166,6 +166,11 @@ final class CoordinatorRun {
             description = "End when standard input does; for programs that start coordinators.")
     private boolean exitWithParent;
 
+    /** Its clock, with the timeout factor of the command line. */
+    Time time() {
+        return timeouts.time();
+    }
+
     /** Where its data folder is, or will be. */
     Path place() {
         return data.place("coordinator");

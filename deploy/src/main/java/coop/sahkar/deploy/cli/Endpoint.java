@@ -5,7 +5,7 @@ import java.io.IOException;
 import java.net.DatagramSocket;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
+import java.net.Socket;
 import java.net.UnknownHostException;
 import java.util.Arrays;
 import java.util.Optional;
@@ -89,7 +89,7 @@ record Endpoint(String host, int port) {
                     "No machine is called %s; listen at an address of this one, such as 127.0.0.1:%d."
                             .formatted(host, port));
         }
-        try (ServerSocket any = new ServerSocket()) {
+        try (Socket any = new Socket()) {
             any.bind(new InetSocketAddress(address, 0));
         } catch (IOException e) {
             throw new CommandFailure(
@@ -102,7 +102,7 @@ record Endpoint(String host, int port) {
 
     /** Why nothing can listen there now, mostly since something does; empty if something can. */
     Optional<String> obstacle() {
-        try (ServerSocket probe = new ServerSocket()) {
+        try (Socket probe = new Socket()) {
             probe.setReuseAddress(true); // what has just ended leaves its port like that
             probe.bind(socket());
             return Optional.empty();

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.deploy.bench.GatewayBench;
 import coop.sahkar.deploy.bench.GatewayFigures;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
@@ -62,7 +63,7 @@ final class GatewayLoad {
                             .formatted(MOST_CONNECTIONS, MOST_PER_SECOND, MOST_TOKENS));
         }
         GatewayBench.Plan plan = new GatewayBench.Plan(connections, slow, tokens, perSecond);
-        try (GatewayBench bench = new GatewayBench(plan, steps)) {
+        try (GatewayBench bench = new GatewayBench(plan, steps, Time.system())) {
             return bench.run();
         }
     }

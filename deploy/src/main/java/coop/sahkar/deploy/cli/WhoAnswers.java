@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
@@ -39,7 +40,14 @@ enum WhoAnswers {
 
     /** Looks; tells nobody anything but that somebody looks. */
     static WhoAnswers at(CoordinatorAddress address) {
-        try (Socket socket = connected(address)) {
+        return at(address, Time.system());
+    }
+
+    /**
+     * Like {@link #at(CoordinatorAddress)}, with timeouts stretched by the factor of {@code time}.
+     */
+    static WhoAnswers at(CoordinatorAddress address, Time time) {
+        try (Socket socket = connected(address, time)) {
             Optional<String> said = ask(socket, address);
             if (said.isPresent()) {
                 return said.get().endsWith(" 503") ? OPEN_WITHOUT_MAJORITY : OPEN;
@@ -51,18 +59,19 @@ enum WhoAnswers {
         } catch (IOException e) {
             return SILENCE;
         }
-        return encrypted(address) ? ENCRYPTED : STRANGER;
+        return encrypted(address, time) ? ENCRYPTED : STRANGER;
     }
 
-    private static Socket connected(CoordinatorAddress address) throws IOException {
+    private static Socket connected(CoordinatorAddress address, Time time) throws IOException {
         InetSocketAddress to = new InetSocketAddress(address.host(), address.port());
         if (to.isUnresolved()) {
             throw new java.net.UnknownHostException(address.host());
         }
         Socket socket = new Socket();
         try {
-            socket.connect(to, PATIENCE_MILLIS);
-            socket.setSoTimeout(PATIENCE_MILLIS);
+            int timeoutMillis = Math.toIntExact(time.stretch(PATIENCE_MILLIS));
+            socket.connect(to, timeoutMillis);
+            socket.setSoTimeout(timeoutMillis);
             return socket;
         } catch (IOException e) {
             socket.close();
@@ -85,9 +94,9 @@ enum WhoAnswers {
     }
 
     /** Whether a certificate is shown, whosever it is: nothing is said to who shows it. */
-    private static boolean encrypted(CoordinatorAddress address) {
+    private static boolean encrypted(CoordinatorAddress address, Time time) {
         Seen seen = new Seen();
-        try (Socket socket = connected(address)) {
+        try (Socket socket = connected(address, time)) {
             SSLContext context = SSLContext.getInstance("TLS");
             context.init(null, new TrustManager[] {seen}, null);
             try (SSLSocket tls =

@@ -2,6 +2,7 @@ package coop.sahkar.deploy.bench;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.testing.TestDefaults;
 import java.util.logging.Level;
 import java.util.logging.Logger;
 import org.junit.jupiter.api.AfterAll;
@@ -31,7 +32,7 @@ class GatewayBenchTest {
     @Test
     void aHundredReadersGetEveryTokenOnceBesideSomeThatTakeNothing() throws Exception {
         GatewayFigures figures;
-        try (GatewayBench bench = new GatewayBench(PLAN, _ -> {})) {
+        try (GatewayBench bench = new GatewayBench(PLAN, _ -> {}, TestDefaults.TIME)) {
             figures = bench.run();
         }
         assertThat(figures.faults()).isEmpty();

@@ -1,43 +1,26 @@
 package coop.sahkar.deploy.cli;
 
-import java.io.IOException;
-import java.io.UncheckedIOException;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.net.Socket;
+import coop.sahkar.testing.ReservedPort;
 import java.util.ArrayList;
 import java.util.List;
 
-/**
- * Loopback ports that refuse connections. Each is held by a bound socket that does not listen, so
- * no other test or process can take it until this is closed.
- */
+/** Any number of loopback ports that refuse connections until this is closed. */
 final class ClosedPorts implements AutoCloseable {
-    private static final String HOST = "127.0.0.1";
-
-    private final List<Socket> sockets = new ArrayList<>();
+    private final List<ReservedPort> ports = new ArrayList<>();
 
     /** Reserves another port. */
     int port() {
-        Socket socket = new Socket();
-        sockets.add(socket);
-        try {
-            socket.bind(new InetSocketAddress(InetAddress.ofLiteral(HOST), 0));
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-        return socket.getLocalPort();
+        ports.add(new ReservedPort());
+        return ports.getLast().port();
     }
 
     /** Reserves another port and returns it as {@code host:port}. */
     String address() {
-        return HOST + ":" + port();
+        return "127.0.0.1:" + port();
     }
 
     @Override
-    public void close() throws IOException {
-        for (Socket socket : sockets) {
-            socket.close();
-        }
+    public void close() {
+        ports.forEach(ReservedPort::close);
     }
 }

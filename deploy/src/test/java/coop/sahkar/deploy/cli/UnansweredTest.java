@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -49,7 +50,8 @@ class UnansweredTest {
     void whoListensIsToldByWhatItSays(String says, WhoAnswers who) throws IOException {
         try (ServerSocket listener = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
             Thread.ofPlatform().daemon().start(() -> answer(listener, says));
-            assertThat(WhoAnswers.at(at(listener.getLocalPort()))).isEqualTo(who);
+            assertThat(WhoAnswers.at(at(listener.getLocalPort()), TestDefaults.TIME))
+                    .isEqualTo(who);
         }
     }
 

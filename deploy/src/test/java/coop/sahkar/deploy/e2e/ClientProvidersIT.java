@@ -19,11 +19,9 @@ import coop.sahkar.client.pool.PoolProvider;
 import coop.sahkar.client.provider.Feature;
 import coop.sahkar.client.provider.Provider;
 import coop.sahkar.deploy.demo.Distribution;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -38,7 +36,7 @@ class ClientProvidersIT extends WithPool {
     private static final String BEGINNING = "members lend their machines";
 
     @TempDir private static Path scratch = Path.of("");
-    @AutoClose private final Socket closedPort = new Socket();
+    @AutoClose private final ReservedPort closed = new ReservedPort();
 
     @Test
     void theGatewayAnswersAnOpenAiProviderAsThePoolAnswersItsClient() {
@@ -134,7 +132,7 @@ class ClientProvidersIT extends WithPool {
         try (InferenceClient client =
                 InferenceClient.builder()
                         .time(TestDefaults.TIME)
-                        .providers(PoolProvider.at(nowhere()), gateway("gateway"))
+                        .providers(PoolProvider.at(closed.address()), gateway("gateway"))
                         .build()) {
             Completion answer = client.complete(question);
             assertThat(answer.text()).isNotBlank();
@@ -200,7 +198,7 @@ class ClientProvidersIT extends WithPool {
                         "What is a worker?",
                         "chat",
                         "-c",
-                        nowhere(),
+                        closed.address(),
                         "--fallback",
                         gateway,
                         "--stats");
@@ -237,13 +235,5 @@ class ClientProvidersIT extends WithPool {
                 .time(TestDefaults.TIME)
                 .features(Feature.CHAT, Feature.PROMPT, Feature.TOOLS, Feature.JSON_SCHEMA)
                 .build();
-    }
-
-    /** An address that refuses connections: its port stays bound, but nothing listens on it. */
-    private String nowhere() throws IOException {
-        if (!closedPort.isBound()) {
-            closedPort.bind(new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
-        }
-        return Pool.LOOPBACK + ":" + closedPort.getLocalPort();
     }
 }

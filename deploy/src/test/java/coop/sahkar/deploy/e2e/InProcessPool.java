@@ -28,6 +28,7 @@ import java.util.List;
  */
 final class InProcessPool extends Pool {
     private static final long WORKER_MEMORY_BYTES = 2L << 30;
+    private static final Duration USAGE_POSTED_WITHIN = Duration.ofSeconds(15);
 
     private final ManualTime time;
     private final List<Member> members = new ArrayList<>();
@@ -156,6 +157,7 @@ final class InProcessPool extends Pool {
         workers.forEach(WorkerNode::hurry);
         workers.forEach(WorkerNode::close);
         members.forEach(member -> member.gateway().close());
+        time.advance(USAGE_POSTED_WITHIN); // while the coordinators still have a quorum
         members.reversed().forEach(member -> member.coordinator().close());
         time.close();
     }

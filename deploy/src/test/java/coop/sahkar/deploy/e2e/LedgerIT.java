@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.Completion;
+import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
+import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerPart;
 import java.time.Duration;
@@ -12,6 +14,11 @@ import org.junit.jupiter.api.Test;
 
 /** The tokens of a real completion, from the gateway's meter to the ledger. */
 class LedgerIT extends WithPool {
+    private static final String PROMPT = "Members lend their machines,";
+
+    /** The ledger counts a prompt by its length, not by what a worker reports. */
+    private static final int BYTES_PER_TOKEN = 4;
+
     private static final long PROMPT_PRICE = 30;
     private static final long COMPLETION_PRICE = 300;
 
@@ -32,10 +39,17 @@ class LedgerIT extends WithPool {
         String key = pool().createKey("asha");
         Completion completion;
         try (InferenceClient asha = pool().client(key)) {
-            completion = asha.complete(Questions.brief(pool().model(), "What is a worker?"));
+            completion =
+                    asha.complete(
+                            InferenceRequest.prompt(pool().model(), PROMPT)
+                                    .with(
+                                            GenerationOptions.builder()
+                                                    .temperature(0)
+                                                    .maxTokens(12)
+                                                    .build()));
         }
         long perLayer =
-                completion.usage().promptTokens() * PROMPT_PRICE
+                PROMPT.length() / BYTES_PER_TOKEN * PROMPT_PRICE
                         + completion.usage().completionTokens() * COMPLETION_PRICE;
         long cost = perLayer * pool().status().getModels(0).getBlockCount();
 

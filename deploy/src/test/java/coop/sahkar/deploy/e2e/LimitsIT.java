@@ -16,7 +16,6 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.stream.IntStream;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -45,11 +44,7 @@ class LimitsIT extends WithPool {
         empty.run(
                 "policy", "set", "anonymous=off", "tiers.member.requests_per_minute=" + PER_MINUTE);
         gateways = empty.gateways().stream().map(Http::new).toList();
-    }
-
-    @BeforeEach
-    void letTheClockRun() {
-        pool().time().resume();
+        empty.time().pause();
     }
 
     @Test
@@ -61,6 +56,7 @@ class LimitsIT extends WithPool {
 
     @Test
     void exactlyTheLimitPassesAfterAnElection() throws Exception {
+        pool().time().advance(Duration.ofSeconds(15)); // so that no usage is written meanwhile
         var cluster = ClusterGrpc.newBlockingStub(pool().channel());
         String before = cluster.group(GroupRequest.getDefaultInstance()).getLeaderId();
         String after = cluster.transfer(TransferRequest.getDefaultInstance()).getLeaderId();
@@ -75,7 +71,7 @@ class LimitsIT extends WithPool {
     @Test
     void aRequestPassesAgainWhenTheWindowEnds() throws Exception {
         String key = newKeys(1).getFirst();
-        pauseAtTheStartOfASlice();
+        advanceToTheStartOfASlice();
         for (int i = 0; i < PER_MINUTE; i++) {
             assertThat(chat(i, key).statusCode()).isEqualTo(200);
         }
@@ -95,7 +91,7 @@ class LimitsIT extends WithPool {
      * @return how many requests of each key passed
      */
     private int flood(List<String> keys, int seconds) throws Exception {
-        pauseAtTheStartOfASlice();
+        advanceToTheStartOfASlice();
         List<Long> expiries = new ArrayList<>();
         for (int round = 0; round * ROUND_MILLIS < seconds * 1_000L; round++) {
             long now = round * ROUND_MILLIS;
@@ -135,8 +131,7 @@ class LimitsIT extends WithPool {
         return gateways.get(turn % gateways.size()).chat(pool().model(), key);
     }
 
-    private void pauseAtTheStartOfASlice() {
-        pool().time().pause();
+    private void advanceToTheStartOfASlice() {
         long slice = Duration.ofMillis(SLICE_MILLIS).toNanos();
         pool().time().advance(Duration.ofNanos(2 * slice - pool().time().nanoTime() % slice));
     }

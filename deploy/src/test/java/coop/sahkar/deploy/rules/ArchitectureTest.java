@@ -7,6 +7,7 @@ import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.tngtech.archunit.base.DescribedPredicate;
+import com.tngtech.archunit.core.domain.JavaAccess;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
@@ -19,6 +20,7 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Random;
 import java.util.UUID;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 
@@ -104,6 +106,62 @@ class ArchitectureTest {
                     "coop.sahkar.worker.head.TextAssembler",
                     "coop.sahkar.worker.peers.PeerBook");
 
+    /** The modules whose timeouts run on the injected clock; {@code deploy} supplies that clock. */
+    private static final String[] TIMED = {
+        "coop.sahkar.proto..",
+        "coop.sahkar.governance..",
+        "coop.sahkar.coordinator..",
+        "coop.sahkar.worker..",
+        "coop.sahkar.client.."
+    };
+
+    /** Methods and constructors that read the system clock, wait on it or schedule on it. */
+    private static final Pattern SYSTEM_TIME =
+            Pattern.compile(
+                    String.join(
+                            "|",
+                            "java.lang.System.(nanoTime|currentTimeMillis)",
+                            "java.time.\\w+.(now|system\\w*)",
+                            "java.lang.Thread.sleep",
+                            "java.util.Timer.<init>",
+                            "java.util.concurrent.TimeUnit.sleep",
+                            "java.util.concurrent.locks.LockSupport.park(Nanos|Until)",
+                            "java.util.concurrent.Executors.new\\w*Scheduled\\w*",
+                            "java.util.concurrent.ScheduledThreadPoolExecutor.<init>",
+                            "java.util.concurrent.CompletableFuture.(delayedExecutor|orTimeout|completeOnTimeout)",
+                            ".*\\.(netty|armeria)\\..*\\.schedule\\w*"));
+
+    /** The project's own ways to get the system clock. */
+    private static final Pattern SYSTEM_CLOCK_FACTORY =
+            Pattern.compile("coop.sahkar.proto.(time.Time|PoolClock).system");
+
+    /**
+     * Public entry points with a default clock, and code that measures this machine or waits for
+     * Ratis.
+     */
+    private static final List<String> MAY_CHOOSE_THE_SYSTEM_CLOCK =
+            List.of(
+                    "coop.sahkar.client.InferenceClient",
+                    "coop.sahkar.client.http.ServiceBuilder",
+                    "coop.sahkar.client.pool.PoolProvider",
+                    "coop.sahkar.coordinator.raft.RatisLog",
+                    "coop.sahkar.proto.PoolClock",
+                    "coop.sahkar.proto.tls.Joining",
+                    "coop.sahkar.proto.tls.Renewal",
+                    "coop.sahkar.proto.tls.Transport",
+                    "coop.sahkar.worker.agent.FirstSteps",
+                    "coop.sahkar.worker.agent.SpeedProbe",
+                    "coop.sahkar.worker.draft.DraftModel",
+                    "coop.sahkar.worker.engine.Rehearsal",
+                    "coop.sahkar.worker.engine.StageEngine",
+                    "coop.sahkar.worker.hub.Hub",
+                    "coop.sahkar.worker.llama.AbiB4916",
+                    "coop.sahkar.worker.llama.LateInput",
+                    "coop.sahkar.worker.llama.LlamaStage",
+                    "coop.sahkar.worker.peers.GrpcPings",
+                    "coop.sahkar.worker.store.PublishOptions",
+                    "coop.sahkar.worker.store.RemoteModel");
+
     private static JavaClasses ours = new ClassFileImporter().importPackages();
 
     @BeforeAll
@@ -185,13 +243,54 @@ class ArchitectureTest {
     }
 
     @Test
+    void onlyOnePackageUsesTheSystemClock() {
+        noClasses()
+                .that()
+                .resideInAnyPackage(TIMED)
+                .and()
+                .resideOutsideOfPackage("coop.sahkar.proto.time")
+                .should()
+                .accessTargetWhere(accessTo(SYSTEM_TIME))
+                .because("tests must be able to advance the clock: take a Time as an argument")
+                .check(ours);
+    }
+
+    @Test
+    void theClockIsPassedIn() {
+        noClasses()
+                .that()
+                .resideInAnyPackage(TIMED)
+                .and(
+                        describe(
+                                "are no exception",
+                                type -> !MAY_CHOOSE_THE_SYSTEM_CLOCK.contains(outermost(type))))
+                .should()
+                .accessTargetWhere(accessTo(SYSTEM_CLOCK_FACTORY))
+                .check(ours);
+        assertThat(MAY_CHOOSE_THE_SYSTEM_CLOCK).allMatch(ours::contain);
+    }
+
+    /** Matches calls and method references. */
+    private static DescribedPredicate<JavaAccess<?>> accessTo(Pattern members) {
+        return describe(
+                "the target is " + members,
+                access ->
+                        members.matcher(access.getTargetOwner().getName() + "." + access.getName())
+                                .matches());
+    }
+
+    private static String outermost(JavaClass type) {
+        return type.getName().replaceFirst("\\$.*", "");
+    }
+
+    @Test
     void coresAreWhereTheyAreSaidToBe() {
         assertThat(CORE_CLASSES).allMatch(ours::contain);
     }
 
     /** Classes inside a core are of it. */
     private static boolean isCore(JavaClass type) {
-        return CORE_CLASSES.contains(type.getName().replaceFirst("\\$.*", ""));
+        return CORE_CLASSES.contains(outermost(type));
     }
 
     private static void mayKnow(String module, String... others) {

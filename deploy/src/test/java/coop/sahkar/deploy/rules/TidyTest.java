@@ -23,6 +23,7 @@ class TidyTest {
     private static final long MAX_FILE_BYTES = 5_000_000;
     private static final Pattern LEFT_OPEN =
             Pattern.compile("\\b(TO" + "DO|FIX" + "ME|X" + "XX)\\b");
+    private static final Pattern OWN_TIMEOUT = Pattern.compile("\\.atMost\\(");
 
     @Test
     void linesAreShort() {
@@ -47,6 +48,12 @@ class TidyTest {
     @Test
     void nothingIsLeftOpen() {
         assertThat(lines(line -> LEFT_OPEN.matcher(line).find())).isEmpty();
+    }
+
+    /** A timeout of its own would make a test race the machine. */
+    @Test
+    void waitsUseTheGlobalTimeout() {
+        assertThat(lines(line -> OWN_TIMEOUT.matcher(line).find())).isEmpty();
     }
 
     /**

@@ -9,6 +9,7 @@ import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.StageMessage;

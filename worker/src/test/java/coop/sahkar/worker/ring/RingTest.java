@@ -11,6 +11,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.Beginning;
 import coop.sahkar.worker.engine.Keep;

@@ -10,7 +10,7 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.FetchChunk;
 import coop.sahkar.proto.v1.FetchRequest;
 import coop.sahkar.proto.v1.TensorsGrpc;
-import coop.sahkar.worker.ring.ReservedPort;
+import coop.sahkar.testing.ReservedPort;
 import io.grpc.Context;
 import io.grpc.ManagedChannel;
 import io.grpc.Server;

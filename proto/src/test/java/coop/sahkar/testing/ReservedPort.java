@@ -1,5 +1,6 @@
-package coop.sahkar.worker.ring;
+package coop.sahkar.testing;
 
+import java.io.Closeable;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
@@ -11,7 +12,7 @@ import java.nio.channels.SocketChannel;
  * A loopback port that refuses connections and that the kernel gives to no other socket. A server
  * can still bind it by number, so it can stop and restart there without losing the port.
  */
-public final class ReservedPort implements AutoCloseable {
+public final class ReservedPort implements Closeable {
     private final SocketChannel socket;
 
     public ReservedPort() {
@@ -26,6 +27,15 @@ public final class ReservedPort implements AutoCloseable {
 
     public int port() {
         return socket.socket().getLocalPort();
+    }
+
+    /** As {@code host:port}. */
+    public String address() {
+        return "127.0.0.1:" + port();
+    }
+
+    public String url() {
+        return "http://" + address();
     }
 
     @Override
