@@ -2,6 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.judge.Choice;
+import coop.sahkar.deploy.judge.Judge;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.engine.TokenChance;
@@ -19,8 +20,10 @@ import java.lang.foreign.ValueLayout;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.LocalDateTime;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Deque;
 import java.util.List;
 import java.util.function.IntPredicate;
 import org.jspecify.annotations.Nullable;
@@ -77,17 +80,58 @@ final class WholeModel implements AutoCloseable {
     }
 
     /**
-     * Says what somebody else has answered, and how likely each token of it was.
+     * Scores each token of a completion. Text has several tokenizations ("B" "oil", "Bo" "il"), so
+     * this looks for one that the model could have generated, and otherwise returns the likeliest.
      *
-     * @param ended whether the answer came to its end there by itself
+     * @param ended whether the completion ended with an end-of-generation token
      */
     List<Choice> choices(String question, String answer, boolean ended) throws StageException {
         byte[] text = answer.getBytes(StandardCharsets.UTF_8);
+        Deque<List<Integer>> branches = new ArrayDeque<>();
+        List<Choice> likeliest = score(question, text, ended, List.of(), branches);
+        List<Choice> choices = likeliest;
+        while (!plausible(choices) && !branches.isEmpty()) {
+            choices = score(question, text, ended, branches.pop(), branches);
+        }
+        return plausible(choices) ? choices : likeliest;
+    }
+
+    private static boolean plausible(List<Choice> choices) {
+        return choices.stream().allMatch(choice -> choice.lead() >= -Judge.NEARLY_EVEN);
+    }
+
+    /**
+     * Scores the tokenization that begins with {@code prefix} and continues greedily.
+     *
+     * @param branches receives the prefixes that take another plausible token
+     */
+    private List<Choice> score(
+            String question,
+            byte[] text,
+            boolean ended,
+            List<Integer> prefix,
+            Deque<List<Integer>> branches)
+            throws StageException {
         List<Choice> choices = new ArrayList<>();
+        List<Integer> tokens = new ArrayList<>();
         MemorySegment logits = ask(question);
         for (int at = 0; at < text.length; ) {
             byte[] rest = Arrays.copyOfRange(text, at, text.length);
-            int token = likeliest(logits, candidate -> begins(rest, vocabulary.piece(candidate)));
+            IntPredicate fits = candidate -> begins(rest, vocabulary.piece(candidate));
+            boolean forced = tokens.size() < prefix.size();
+            int token = forced ? prefix.get(tokens.size()) : likeliest(logits, fits);
+            if (!forced && plausible(choices)) {
+                for (int other = 0; other < vocabulary.size(); other++) {
+                    if (other != token
+                            && fits.test(other)
+                            && lead(logits, other) >= -Judge.NEARLY_EVEN) {
+                        List<Integer> branch = new ArrayList<>(tokens);
+                        branch.add(other);
+                        branches.push(branch);
+                    }
+                }
+            }
+            tokens.add(token);
             choices.add(new Choice(vocabulary.piece(token).length, lead(logits, token)));
             at += vocabulary.piece(token).length;
             logits = goOn(token);
