@@ -71,13 +71,13 @@ class DraftModelIT {
 
             Path small = model.resolveSibling("sahkar-tiny-draft-F16.gguf");
             try (DemoDraft _ = DemoDraft.give(pool, small)) {
-                // Not on every answer while a machine is busy, or where a spare head has it yet to
-                // load.
-                await().untilAsserted(() -> {
-                    JsonNode drafted = ask(pool);
-                    assertThat(text(drafted)).isEqualTo(text(before));
-                    assertThat(guessed(drafted)).isGreaterThan(TOKENS / 2);
-                });
+                // The head may still be loading the draft model. Other text fails at once.
+                await("a response with accepted drafts")
+                        .until(() -> {
+                            JsonNode drafted = ask(pool);
+                            assertThat(text(drafted)).isEqualTo(text(before));
+                            return guessed(drafted) > TOKENS / 2;
+                        });
             }
 
             Distribution.Run end =

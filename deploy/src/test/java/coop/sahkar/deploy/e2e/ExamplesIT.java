@@ -11,6 +11,7 @@ import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
@@ -25,6 +26,12 @@ import org.junit.jupiter.params.provider.MethodSource;
 @SystemStage
 class ExamplesIT extends WithPool {
     private String key = "";
+
+    /** {@code sahkar doctor} compares the pool's clock with the system's. */
+    @Override
+    Instant startTime() {
+        return Instant.now();
+    }
 
     @BeforeAll
     void start() {
@@ -63,7 +70,7 @@ class ExamplesIT extends WithPool {
         if (here.onlySahkar()) {
             for (List<String> arguments : here.commands()) {
                 Inside.Run run = Inside.run(environment, arguments.toArray(String[]::new));
-                assertThat(run.exitCode()).as("%s: %s", arguments, run.err()).isZero();
+                assertThat(run.exitCode()).as("%s: %s%s", arguments, run.out(), run.err()).isZero();
             }
         } else {
             paste(here.text(), environment, folder);

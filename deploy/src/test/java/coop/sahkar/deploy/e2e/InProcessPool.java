@@ -18,6 +18,7 @@ import coop.sahkar.worker.agent.WorkerOptions;
 import coop.sahkar.worker.ring.RingOptions;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -56,9 +57,9 @@ final class InProcessPool extends Pool {
         members.add(first);
     }
 
-    /** Starts a pool with one coordinator and no workers. */
-    static InProcessPool start(Path scratch) {
-        ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR).resume();
+    /** Starts a pool with one coordinator and no workers, whose clock begins at {@code now}. */
+    static InProcessPool start(Path scratch, Instant now) {
+        ManualTime time = new ManualTime(now, TestDefaults.TIMEOUT_FACTOR).resume();
         InProcessPool pool =
                 new InProcessPool(scratch, Member.start(options(scratch, COORDINATOR), time), time);
         pool.awaitFeatures();

@@ -192,7 +192,7 @@ class LeaveIT {
     @CampaignOnly
     void aSecondSignalOrTheTimeoutEndsTheWaiting() throws Exception {
         Path folder = Files.createDirectory(scratch.resolve("two"));
-        try (TestPool two = TestPool.tight(folder, Distribution.bundledModel(), 2, 2)) {
+        try (TestPool two = TestPool.tight(TestPool.start(folder), 2)) {
             Node impatient = waitsInVain(two);
             long began = System.nanoTime();
             impatient.signal("TERM");

@@ -17,7 +17,7 @@ class LedgerIT extends WithPool {
     private static final String PROMPT = "Members lend their machines,";
 
     /** The ledger counts a prompt by its length, not by what a worker reports. */
-    private static final int BYTES_PER_TOKEN = 4;
+    private static final int PROMPT_TOKENS = 1 + PROMPT.length() / 4;
 
     private static final long PROMPT_PRICE = 30;
     private static final long COMPLETION_PRICE = 300;
@@ -49,7 +49,7 @@ class LedgerIT extends WithPool {
                                                     .build()));
         }
         long perLayer =
-                PROMPT.length() / BYTES_PER_TOKEN * PROMPT_PRICE
+                PROMPT_TOKENS * PROMPT_PRICE
                         + completion.usage().completionTokens() * COMPLETION_PRICE;
         long cost = perLayer * pool().status().getModels(0).getBlockCount();
 

@@ -3,7 +3,6 @@ package coop.sahkar.deploy.e2e;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerPart;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -37,7 +36,7 @@ class RestartIT {
 
     @BeforeAll
     void start() throws Exception {
-        running = TestPool.tight(scratch, Distribution.bundledModel(), 3, 3);
+        running = TestPool.tight(TestPool.start(scratch), 3);
     }
 
     @AfterAll

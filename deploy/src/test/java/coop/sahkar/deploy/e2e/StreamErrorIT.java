@@ -2,7 +2,6 @@ package coop.sahkar.deploy.e2e;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
@@ -13,7 +12,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import tools.jackson.databind.JsonNode;
@@ -38,7 +37,7 @@ class StreamErrorIT {
     private static final Duration SILENCE_BOUND = Duration.ofSeconds(30);
 
     @TempDir private Path scratch = Path.of("");
-    private @Nullable TestPool running;
+    @AutoClose private @Nullable TestPool running;
 
     private interface Blow {
         void fall(Node worker) throws IOException, InterruptedException;
@@ -47,22 +46,9 @@ class StreamErrorIT {
     /** Events of a stream that something happened to, and how long it went on after that. */
     private record Seen(List<String> events, Duration took) {}
 
-    @AfterEach
-    void end() {
-        if (running != null) {
-            running.close();
-        }
-    }
-
-    /** Serves the model on three workers that have room for one part each. */
-    private void serve(TestPool pool) throws Exception {
-        running = TestPool.serving(pool.withTightWorkers(), Distribution.bundledModel(), 3, 3);
-        pool.awaitOnePartEach(3);
-    }
-
     @Test
     void aMiddleThatStaysDeadIsAnError() throws Exception {
-        serve(TestPool.start(scratch));
+        running = TestPool.tight(TestPool.start(scratch), 3);
         Seen seen = strike(1, Node::kill);
         assertError(seen.events());
         TimeLimit.check("to the error", seen.took(), ERROR_BOUND);
@@ -72,7 +58,7 @@ class StreamErrorIT {
     @Test
     @CampaignOnly
     void aTailThatStaysDeadIsAnError() throws Exception {
-        serve(TestPool.start(scratch));
+        running = TestPool.tight(TestPool.start(scratch), 3);
         Seen seen = strike(2, Node::kill);
         assertError(seen.events());
         TimeLimit.check("to the error", seen.took(), ERROR_BOUND);
@@ -82,7 +68,7 @@ class StreamErrorIT {
     @Test
     @CampaignOnly
     void aTailThatIsStoppedIsAnError() throws Exception {
-        serve(TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK));
+        running = TestPool.tight(TestPool.withDefaultTimeouts(scratch, Pool.LOOPBACK), 3);
         String tail = pool().chain().get(2);
         try {
             Seen seen = strike(2, worker -> worker.signal("STOP"));

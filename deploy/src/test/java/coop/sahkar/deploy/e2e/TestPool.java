@@ -80,9 +80,9 @@ final class TestPool extends Pool {
         return serving(start(scratch), model, workers, stages);
     }
 
-    /** The same of workers that have room for a part each: none can stand in for another. */
-    static TestPool tight(Path scratch, Path model, int workers, int stages) throws Exception {
-        return serving(start(scratch).withTightWorkers(), model, workers, stages);
+    /** Serves the bundled model on workers with room for one part each, so none is a spare. */
+    static TestPool tight(TestPool pool, int workers) throws Exception {
+        return serving(pool.withTightWorkers(), Distribution.bundledModel(), workers, workers);
     }
 
     /** The same pool, whose workers from now on have room for a part each. */

@@ -1,6 +1,8 @@
 package coop.sahkar.deploy.e2e;
 
+import coop.sahkar.testing.ManualTime;
 import java.nio.file.Path;
+import java.time.Instant;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.TestInstance;
@@ -16,8 +18,13 @@ abstract class WithPool {
 
     @BeforeAll
     final void startPool(@TempDir Path folder) throws Exception {
-        pool = InProcessPool.start(folder);
+        pool = InProcessPool.start(folder, startTime());
         populate(pool);
+    }
+
+    /** The wall-clock time at which the pool starts. */
+    Instant startTime() {
+        return ManualTime.START;
     }
 
     /** Adds nodes and a model to a pool that has only its first coordinator. */

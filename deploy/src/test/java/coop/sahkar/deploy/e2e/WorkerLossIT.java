@@ -6,7 +6,6 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.client.InferenceException;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
-import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
 import java.nio.file.Path;
@@ -15,7 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
-import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -39,7 +38,7 @@ class WorkerLossIT {
     private static final Duration STOPPED_PAUSE_BOUND = Duration.ofSeconds(6);
 
     @TempDir private Path scratch = Path.of("");
-    private @Nullable TestPool running;
+    @AutoClose private @Nullable TestPool running;
     private String unbroken = "";
 
     /** How an answer went that something happened to. */
@@ -54,17 +53,9 @@ class WorkerLossIT {
         void fall(String worker) throws Exception;
     }
 
-    @AfterEach
-    void end() {
-        if (running != null) {
-            running.close();
-        }
-    }
-
     /** Serves the model on three workers that have room for one part each. */
     private void serve(TestPool pool) throws Exception {
-        running = TestPool.serving(pool.withTightWorkers(), Distribution.bundledModel(), 3, 3);
-        pool.awaitOnePartEach(3);
+        running = TestPool.tight(pool, 3);
         unbroken = pool().client().complete(Questions.steady(pool().model())).text();
     }
 
