@@ -46,6 +46,9 @@ class LoadIT {
     /** What a worker may hold beyond weights and KV. */
     private static final long OVERHEAD_BYTES = 300L << 20;
 
+    /** What it may hold in addition for the compute buffers of a second part of the 160M model. */
+    private static final long SPARE_BUFFER_BYTES = 100L << 20;
+
     @TempDir private static Path scratch = Path.of("");
     private @Nullable TestPool running;
 
@@ -64,7 +67,7 @@ class LoadIT {
     void nothingOfThemIsLeft() throws Exception {
         ask(WARM_REQUESTS);
         await().until(() -> pool().idle());
-        assertWithinBounds();
+        assertOverheadAtMost(OVERHEAD_BYTES);
     }
 
     @Test
@@ -92,19 +95,44 @@ class LoadIT {
 
     @Test
     @Order(3)
+    void aSpareCostsOnlyItsWeightsKvAndBuffers() throws Exception {
+        withdraw();
+        serveLargerModel(TensorType.Q8_0);
+        pool().awaitTwoHolders(3);
+        assertOverheadAtMost(OVERHEAD_BYTES + SPARE_BUFFER_BYTES);
+    }
+
+    /** The workers are new: memory that the JVM kept from earlier models would hide the figure. */
+    @Test
+    @Order(4)
     void weightsLieOutsideTheHeap() throws Exception {
-        Path model = scratch.resolve("random-160m.gguf");
-        RandomModel.preset("160M", TensorType.Q8_0, 1).write(model, Progress.NONE);
+        withdraw();
+        for (int i = 1; i <= 3; i++) {
+            pool().node("worker-" + i).close();
+        }
+        for (int i = 1; i <= 6; i++) {
+            pool().startWorker("worker-" + i);
+        }
+        pool().awaitPresent(6);
+        serveLargerModel(TensorType.F16);
+        pool().awaitOnePartEach(6);
+        assertOverheadAtMost(OVERHEAD_BYTES);
+    }
+
+    private void withdraw() throws Exception {
         pool().withdraw(pool().model());
         await().until(() -> pool().shards().isEmpty());
+    }
+
+    private void serveLargerModel(TensorType type) throws Exception {
+        Path model = scratch.resolve("random-160m-" + type + ".gguf");
+        RandomModel.preset("160M", type, 1).write(model, Progress.NONE);
         pool().publish(model, 3);
         InferenceRequest request = Questions.continued(pool().model(), 16);
         assertThat(pool().client().complete(request).usage().completionTokens()).isEqualTo(16);
-
-        assertWithinBounds();
     }
 
-    private void assertWithinBounds() throws Exception {
+    private void assertOverheadAtMost(long overheadBytes) throws Exception {
         pool().awaitSpares();
         Map<String, Long> resident = resident();
         for (WorkerStatus worker : pool().status().getWorkersList()) {
@@ -116,7 +144,7 @@ class LoadIT {
             System.out.printf(
                     "%s: resident %d MB = weights %d MB + KV %d MB + %d MB%n",
                     id, bytes >> 20, weights >> 20, kv >> 20, (bytes - weights - kv) >> 20);
-            assertThat(bytes).as(id).isLessThanOrEqualTo(weights + kv + OVERHEAD_BYTES);
+            assertThat(bytes).as(id).isLessThanOrEqualTo(weights + kv + overheadBytes);
         }
     }
 
@@ -133,8 +161,9 @@ class LoadIT {
 
     private Map<String, Long> resident() throws Exception {
         Map<String, Long> bytes = new TreeMap<>();
-        for (int i = 1; i <= 3; i++) {
-            bytes.put("worker-" + i, pool().node("worker-" + i).residentBytes());
+        for (WorkerStatus worker : pool().status().getWorkersList()) {
+            String id = worker.getHello().getWorkerId();
+            bytes.put(id, pool().node(id).residentBytes());
         }
         return bytes;
     }
