@@ -2,6 +2,7 @@ package coop.sahkar.testing;
 
 import coop.sahkar.proto.time.Time;
 import java.time.Duration;
+import java.util.NoSuchElementException;
 import org.awaitility.Awaitility;
 import org.junit.platform.launcher.LauncherSession;
 import org.junit.platform.launcher.LauncherSessionListener;
@@ -25,7 +26,14 @@ public final class TestDefaults implements LauncherSessionListener {
         Awaitility.setDefaultTimeout(HANG);
         Awaitility.setDefaultPollDelay(Duration.ZERO);
         Awaitility.setDefaultPollInterval(Duration.ofMillis(50));
+        // A condition may be polled before the element that it inspects exists.
+        Awaitility.ignoreExceptionsByDefaultMatching(TestDefaults::isMissingElement);
         // The handler is global: a wait would fail on an exception in another test's thread.
         Awaitility.doNotCatchUncaughtExceptionsByDefault();
+    }
+
+    private static boolean isMissingElement(Throwable failure) {
+        return failure instanceof NoSuchElementException
+                || failure instanceof IndexOutOfBoundsException;
     }
 }
