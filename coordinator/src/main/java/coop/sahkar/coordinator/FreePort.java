@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator;
 
+import coop.sahkar.coordinator.raft.PortProbe;
 import java.io.IOException;
 import java.net.BindException;
 import java.net.DatagramSocket;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.ThreadLocalRandom;
@@ -18,7 +18,6 @@ import java.util.concurrent.atomic.AtomicInteger;
 public final class FreePort {
     private static final int FIRST = 12_000;
     private static final int COUNT = 20_000;
-    private static final int MOST_TRIES = 100;
 
     /** One after the other, so that none is given twice before it is used. */
     private static final AtomicInteger NEXT =
@@ -41,7 +40,7 @@ public final class FreePort {
 
     /** The same at another address of this machine. */
     public static int pick(String host) throws IOException {
-        for (int i = 0; i < MOST_TRIES; i++) {
+        for (int i = 0; i < COUNT; i++) {
             int port = FIRST + Math.floorMod(NEXT.getAndIncrement(), COUNT);
             try {
                 reserve(new InetSocketAddress(InetAddress.getByName(host), port));
@@ -54,11 +53,7 @@ public final class FreePort {
     }
 
     private static synchronized void reserve(InetSocketAddress address) throws IOException {
-        // The probe must not listen: a process forked meanwhile would briefly keep the port taken.
-        try (Socket probe = new Socket()) {
-            probe.setReuseAddress(true);
-            probe.bind(address);
-        }
+        PortProbe.check(address);
         RESERVATIONS.add(new DatagramSocket(address));
         if (RESERVATIONS.size() > MAX_RESERVATIONS) {
             RESERVATIONS.remove().close();

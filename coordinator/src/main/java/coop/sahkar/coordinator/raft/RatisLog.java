@@ -17,7 +17,6 @@ import coop.sahkar.proto.tls.Transport;
 import java.io.File;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
@@ -286,10 +285,8 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
 
     private static void refuseTakenPort(RaftNode node) {
         RaftNode.Address self = node.self();
-        // The probe must not listen: a process forked meanwhile would briefly keep the port taken.
-        try (Socket probe = new Socket()) {
-            probe.setReuseAddress(true);
-            probe.bind(new InetSocketAddress(self.host(), self.port()));
+        try {
+            PortProbe.check(new InetSocketAddress(self.host(), self.port()));
         } catch (IOException e) {
             throw new LogUnavailableException(
                     ("port %d on %s is taken or not ours (%s): stop what listens there or "

@@ -1,11 +1,11 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.coordinator.raft.PortProbe;
 import java.io.IOException;
 import java.net.DatagramSocket;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.net.UnknownHostException;
 import java.util.Arrays;
 import java.util.Optional;
@@ -89,8 +89,8 @@ record Endpoint(String host, int port) {
                     "No machine is called %s; listen at an address of this one, such as 127.0.0.1:%d."
                             .formatted(host, port));
         }
-        try (Socket any = new Socket()) {
-            any.bind(new InetSocketAddress(address, 0));
+        try {
+            PortProbe.check(new InetSocketAddress(address, 0));
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.USAGE,
@@ -102,9 +102,8 @@ record Endpoint(String host, int port) {
 
     /** Why nothing can listen there now, mostly since something does; empty if something can. */
     Optional<String> obstacle() {
-        try (Socket probe = new Socket()) {
-            probe.setReuseAddress(true); // what has just ended leaves its port like that
-            probe.bind(socket());
+        try {
+            PortProbe.check(socket());
             return Optional.empty();
         } catch (IOException e) {
             return Optional.of("%s (%s)".formatted(this, e.getMessage()));

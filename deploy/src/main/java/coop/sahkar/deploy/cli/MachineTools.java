@@ -145,7 +145,8 @@ final class MachineTools implements OperatorTools {
                             .withBind(
                                     new InetSocketAddress(at.listen().host(), 0),
                                     at.advertisedHost())
-                            .with(coordinator.transport());
+                            .with(coordinator.transport())
+                            .withTime(coordinator.time());
             Publication published = Publisher.publish(origin, options, news::read);
             PublishCommand.withoutChat(published).ifPresent(news::note);
             return new Served(published);

@@ -216,6 +216,7 @@ public final class DemoPool implements AutoCloseable {
             PublishOptions options =
                     PublishOptions.local(List.of(address()))
                             .withMinStages(stages)
+                            .withTime(coordinator.time())
                             .withSources(List.of(), model.needed())
                             .withBind(new InetSocketAddress(host(), 0), host());
             publication = Publisher.publish(model, options, Progress.NONE);

@@ -74,6 +74,7 @@ abstract class Pool implements AutoCloseable {
                 PublishOptions.local(List.of(address()))
                         .withMinStages(stages)
                         .withChatTemplate(template)
+                        .withTime(TestDefaults.TIME)
                         .withBind(new InetSocketAddress(host, 0), host);
         try (Publication publication = Publisher.publish(published, options, Progress.NONE)) {
             model = publication.modelId();
