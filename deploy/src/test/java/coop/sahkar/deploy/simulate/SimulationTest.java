@@ -370,6 +370,7 @@ class SimulationTest {
         Process process =
                 new ProcessBuilder(
                                 ProcessHandle.current().info().command().orElse("java"),
+                                "-Dsahkar.campaign=" + CAMPAIGN,
                                 "-XX:TieredStopAtLevel=1",
                                 "-Duser.language=tr",
                                 "-Duser.country=TR",
