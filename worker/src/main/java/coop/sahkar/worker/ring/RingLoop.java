@@ -1,5 +1,6 @@
 package coop.sahkar.worker.ring;
 
+import java.util.concurrent.TimeUnit;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import io.grpc.netty.shaded.io.netty.bootstrap.Bootstrap;
 import io.grpc.netty.shaded.io.netty.channel.Channel;
@@ -16,12 +17,18 @@ import org.jspecify.annotations.Nullable;
 
 /** The one network thread of a worker: its links, and whatever else comes in at its port. */
 final class RingLoop implements AutoCloseable {
-    private final EventLoopGroup group =
-            new MultiThreadIoEventLoopGroup(
-                    1, new DefaultThreadFactory("ring-network", true), NioIoHandler.newFactory());
+    private final EventLoopGroup group = singleThread("ring-network");
+
+    /** Holds only the listening socket, so it can stop at once while the links wind down. */
+    private final EventLoopGroup acceptor = singleThread("ring-acceptor");
+
+    private static EventLoopGroup singleThread(String name) {
+        return new MultiThreadIoEventLoopGroup(
+                1, new DefaultThreadFactory(name, true), NioIoHandler.newFactory());
+    }
 
     NettyServerBuilder serving(NettyServerBuilder builder) {
-        return builder.bossEventLoopGroup(group)
+        return builder.bossEventLoopGroup(acceptor)
                 .workerEventLoopGroup(group)
                 .channelFactory(RingSocket.Server::new);
     }
@@ -82,8 +89,13 @@ final class RingLoop implements AutoCloseable {
         void done(@Nullable Throwable failure);
     }
 
+    /**
+     * Returns when the port is free. NIO releases a closed socket only when its selector next runs
+     * or is closed, which may be after the gRPC server has terminated.
+     */
     @Override
     public void close() {
+        var _ = acceptor.shutdownGracefully(0, 0, TimeUnit.SECONDS).awaitUninterruptibly();
         var _ = group.shutdownGracefully();
     }
 }

@@ -18,6 +18,8 @@ import coop.sahkar.worker.engine.Keep;
 import coop.sahkar.worker.engine.Links;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.StageShape;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.nio.ByteBuffer;
 import java.time.Duration;
 import java.util.List;
@@ -269,6 +271,21 @@ final class RingTest {
                 head.send(back, new StageMessage.Open(second, 1, Pool.GREEDY));
                 return !back.inbox.messages.isEmpty();
             });
+        }
+    }
+
+    @Test
+    void thePortIsFreeWhenCloseReturns() throws Exception {
+        try (Pool pool = new Pool(1)) {
+            int port = pool.worker(0).port();
+            for (int restart = 0; restart < 200; restart++) {
+                pool.worker(0).close();
+                try (ServerSocket next =
+                        new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
+                    assertThat(next.getLocalPort()).isEqualTo(port);
+                }
+                pool.workers.set(0, pool.start(Pool.options("w0"), 0, 1, port, List.of()));
+            }
         }
     }
 
