@@ -9,7 +9,9 @@ import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.parallel.Isolated;
 
+@Isolated("it occupies the ports that other tests would be given next")
 class FreePortTest {
     /** More than one other process keeps reserved. */
     private static final int RESERVED = 300;
