@@ -40,10 +40,12 @@ public final class FreePort {
 
     /** The same at another address of this machine. */
     public static int pick(String host) throws IOException {
+        InetAddress address = InetAddress.getByName(host);
+        PortProbe.check(new InetSocketAddress(address, 0)); // fails if it is another machine's
         for (int i = 0; i < COUNT; i++) {
             int port = FIRST + Math.floorMod(NEXT.getAndIncrement(), COUNT);
             try {
-                reserve(new InetSocketAddress(InetAddress.getByName(host), port));
+                reserve(new InetSocketAddress(address, port));
                 return port;
             } catch (BindException taken) {
                 // The next one will do.

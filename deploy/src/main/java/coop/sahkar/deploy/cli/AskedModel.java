@@ -4,6 +4,7 @@ import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.store.ModelOrigin;
@@ -64,7 +65,9 @@ final class AskedModel {
         List<String> coordinators =
                 pool.addresses().stream().map(CoordinatorAddress::toString).toList();
         PublishOptions options =
-                PublishOptions.local(coordinators).withSources(List.of(), false).with(transport);
+                PublishOptions.local(coordinators, Time.system())
+                        .withSources(List.of(), false)
+                        .with(transport);
         try (Progress bar =
                         Progress.ofBytes(
                                 "Reading " + origin.fileName(), origin.model().fileBytes());

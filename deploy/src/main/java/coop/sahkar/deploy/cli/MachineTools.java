@@ -140,13 +140,12 @@ final class MachineTools implements OperatorTools {
             ModelOrigin origin = NamedModel.open(model, file, System.getenv(), news::note);
             news.note(room(origin));
             PublishOptions options =
-                    PublishOptions.local(List.of(at.listen().here().toString()))
+                    PublishOptions.local(List.of(at.listen().here().toString()), coordinator.time())
                             .withSources(List.of(), origin.needed())
                             .withBind(
                                     new InetSocketAddress(at.listen().host(), 0),
                                     at.advertisedHost())
-                            .with(coordinator.transport())
-                            .withTime(coordinator.time());
+                            .with(coordinator.transport());
             Publication published = Publisher.publish(origin, options, news::read);
             PublishCommand.withoutChat(published).ifPresent(news::note);
             return new Served(published);

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.worker.store.GivenTemplate;
 import coop.sahkar.worker.store.ModelOrigin;
@@ -170,7 +171,7 @@ final class PublishCommand extends Subcommand {
         List<String> coordinators =
                 pool.addresses().stream().map(CoordinatorAddress::toString).toList();
         PublishOptions options =
-                PublishOptions.local(coordinators)
+                PublishOptions.local(coordinators, Time.system())
                         .withName(name)
                         .withChatTemplate(instead)
                         .withMinStages(minStages == null ? PublishOptions.AS_BEFORE : minStages)

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.demo;
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.ClusterGrpc;
@@ -244,7 +245,7 @@ public final class ClusterPool implements AutoCloseable {
             publication =
                     Publisher.publish(
                             model,
-                            PublishOptions.local(gateways()).withMinStages(stages),
+                            PublishOptions.local(gateways(), Time.system()).withMinStages(stages),
                             Progress.NONE);
             modelId = publication.modelId();
             await("the model to be served", () -> ids().stream().allMatch(this::ready));

@@ -36,7 +36,7 @@ public final class DemoDraft implements AutoCloseable {
      */
     public static DemoDraft give(DemoPool pool, Path model) throws InterruptedException {
         try {
-            PublishOptions options = PublishOptions.local(List.of(pool.address()));
+            PublishOptions options = PublishOptions.local(List.of(pool.address()), pool.time());
             DemoDraft draft = new DemoDraft(Publisher.publish(model, options, Progress.NONE));
             boolean guesses = false;
             try {

@@ -214,9 +214,8 @@ public final class DemoPool implements AutoCloseable {
             watch.await("the workers to report", () -> watch.present() == crew.workers());
             step.accept("publishing %s, %s".formatted(model.fileName(), Amounts.bytes(bytes)));
             PublishOptions options =
-                    PublishOptions.local(List.of(address()))
+                    PublishOptions.local(List.of(address()), coordinator.time())
                             .withMinStages(stages)
-                            .withTime(coordinator.time())
                             .withSources(List.of(), model.needed())
                             .withBind(new InetSocketAddress(host(), 0), host());
             publication = Publisher.publish(model, options, Progress.NONE);
@@ -410,6 +409,10 @@ public final class DemoPool implements AutoCloseable {
                 .addresses(List.of(address()))
                 .time(coordinator.time())
                 .build();
+    }
+
+    Time time() {
+        return coordinator.time();
     }
 
     /** Where the gateway listens. */

@@ -8,6 +8,7 @@ import coop.sahkar.deploy.cli.ExitCode;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -137,7 +138,7 @@ class FullDiskIT {
     private static Publication publish(TestPool pool, String name) throws Exception {
         return Publisher.publish(
                 Distribution.bundledModel(),
-                PublishOptions.local(List.of(pool.address())).withName(name),
+                PublishOptions.local(List.of(pool.address()), TestDefaults.TIME).withName(name),
                 Progress.NONE);
     }
 

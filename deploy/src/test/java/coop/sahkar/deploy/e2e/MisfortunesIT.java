@@ -12,6 +12,7 @@ import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.testing.CampaignOnly;
+import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -224,7 +225,8 @@ class MisfortunesIT {
     }
 
     private PublishOptions options(SmallInternet internet) {
-        return PublishOptions.local(machines.stream().map(PoolMachine::gateway).toList())
+        return PublishOptions.local(
+                        machines.stream().map(PoolMachine::gateway).toList(), TestDefaults.TIME)
                 .withBind(new InetSocketAddress(internet.here(), 0), internet.here());
     }
 

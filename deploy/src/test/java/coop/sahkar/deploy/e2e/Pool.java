@@ -71,10 +71,9 @@ abstract class Pool implements AutoCloseable {
     void publish(Path published, int stages, String template) throws Exception {
         parts = stages;
         PublishOptions options =
-                PublishOptions.local(List.of(address()))
+                PublishOptions.local(List.of(address()), TestDefaults.TIME)
                         .withMinStages(stages)
                         .withChatTemplate(template)
-                        .withTime(TestDefaults.TIME)
                         .withBind(new InetSocketAddress(host, 0), host);
         try (Publication publication = Publisher.publish(published, options, Progress.NONE)) {
             model = publication.modelId();

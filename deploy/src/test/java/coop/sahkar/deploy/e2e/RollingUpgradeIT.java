@@ -212,7 +212,8 @@ class RollingUpgradeIT {
     }
 
     private String publish(InferenceClient client) throws Exception {
-        PublishOptions options = PublishOptions.local(gateways()).withMinStages(STAGES);
+        PublishOptions options =
+                PublishOptions.local(gateways(), TestDefaults.TIME).withMinStages(STAGES);
         try (Publication publication =
                 Publisher.publish(Distribution.bundledModel(), options, Progress.NONE)) {
             awaitWhole(client);

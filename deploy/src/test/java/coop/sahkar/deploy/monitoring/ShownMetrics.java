@@ -94,7 +94,7 @@ final class ShownMetrics {
     }
 
     private static void ask(InferenceClient client, String address) throws Exception {
-        PublishOptions options = PublishOptions.local(List.of(address));
+        PublishOptions options = PublishOptions.local(List.of(address), TestDefaults.TIME);
         try (Publication publication = Publisher.publish(MODEL, options, Progress.NONE)) {
             await().until(() -> client.models().stream().anyMatch(ModelInfo::ready));
             client.complete(InferenceRequest.ask(publication.modelId(), "What is a worker?"));

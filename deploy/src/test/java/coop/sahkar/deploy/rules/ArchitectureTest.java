@@ -159,7 +159,6 @@ class ArchitectureTest {
                     "coop.sahkar.worker.llama.LateInput",
                     "coop.sahkar.worker.llama.LlamaStage",
                     "coop.sahkar.worker.peers.GrpcPings",
-                    "coop.sahkar.worker.store.PublishOptions",
                     "coop.sahkar.worker.store.RemoteModel");
 
     private static JavaClasses ours = new ClassFileImporter().importPackages();

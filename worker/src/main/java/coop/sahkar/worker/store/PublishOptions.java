@@ -42,7 +42,7 @@ public record PublishOptions(
     }
 
     /** Serves on loopback, named after the file, cut as the pool likes. */
-    public static PublishOptions local(List<String> coordinators) {
+    public static PublishOptions local(List<String> coordinators, Time time) {
         return new PublishOptions(
                 "",
                 "",
@@ -54,7 +54,7 @@ public record PublishOptions(
                 "127.0.0.1",
                 Math.max(1, Runtime.getRuntime().availableProcessors() / 2),
                 Transport.OPEN,
-                Time.system());
+                time);
     }
 
     public PublishOptions withName(String newName) {
@@ -149,20 +149,5 @@ public record PublishOptions(
                 threads,
                 other,
                 time);
-    }
-
-    public PublishOptions withTime(Time newTime) {
-        return new PublishOptions(
-                name,
-                chatTemplate,
-                coordinators,
-                minStages,
-                sources,
-                serve,
-                bind,
-                advertisedHost,
-                threads,
-                transport,
-                newTime);
     }
 }

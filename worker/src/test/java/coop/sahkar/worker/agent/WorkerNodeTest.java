@@ -62,7 +62,7 @@ class WorkerNodeTest {
         publication =
                 Publisher.publish(
                         resource("sahkar-tiny-F16.gguf"),
-                        PublishOptions.local(List.of(pool.address())).withTime(time),
+                        PublishOptions.local(List.of(pool.address()), time),
                         Progress.NONE);
     }
 

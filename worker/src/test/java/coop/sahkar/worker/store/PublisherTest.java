@@ -81,7 +81,7 @@ class PublisherTest {
     }
 
     private PublishOptions options() {
-        return PublishOptions.local(coordinators()).withTime(time);
+        return PublishOptions.local(coordinators(), time);
     }
 
     private List<String> coordinators() {
