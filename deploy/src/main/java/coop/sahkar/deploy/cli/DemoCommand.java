@@ -10,7 +10,9 @@ import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.deploy.terminal.Streams;
 import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.store.ModelOrigin;
 import java.io.IOException;
 import java.io.PrintWriter;
@@ -120,7 +122,10 @@ final class DemoCommand extends Subcommand {
             step("starting a coordinator");
             DemoPool pool = lifetime.add(DemoPool.start(policy(), null, time));
             int stages = chaos ? Math.min(CHAOS_STAGES, crew) : crew;
-            pool.serve(launcher, origin, new DemoPool.Crew(crew, 1), stages, this::step);
+            reportLibrary(
+                    pool.startWorkers(
+                            launcher, origin, new DemoPool.Crew(crew, 1), stages, this::step));
+            pool.publish(origin, stages, this::step);
             if (!chaos && !prompt.isEmpty()) {
                 pool.freezePlacement();
             }
@@ -138,6 +143,14 @@ final class DemoCommand extends Subcommand {
                     : answer(conversation, String.join(" ", prompt));
         } catch (DemoException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    private void reportLibrary(String library) {
+        note("demo: workers use " + library);
+        if (LlamaRelease.named(library) == LlamaRelease.B4916) {
+            LlamaLibrary.fallbackWarning(Home.folder())
+                    .ifPresent(warning -> note("demo: " + warning));
         }
     }
 

@@ -203,6 +203,18 @@ public final class DemoPool implements AutoCloseable {
     public void serve(
             Path launcher, ModelOrigin model, Crew crew, int stages, Consumer<String> step)
             throws InterruptedException {
+        startWorkers(launcher, model, crew, stages, step);
+        publish(model, stages, step);
+    }
+
+    /**
+     * The first half of {@code serve}: starts workers with enough memory for the model.
+     *
+     * @return the llama.cpp release that they report
+     */
+    public String startWorkers(
+            Path launcher, ModelOrigin model, Crew crew, int stages, Consumer<String> step)
+            throws InterruptedException {
         try {
             long bytes = model.model().fileBytes();
             long memory = bytes + roomBytes(ModelSizes.of(model.model()), stages);
@@ -212,6 +224,17 @@ public final class DemoPool implements AutoCloseable {
                 start(prepared(launcher, "worker-" + i, crew, memory));
             }
             watch.await("the workers to report", () -> watch.present() == crew.workers());
+            return watch.workers().getFirst().getHello().getLibrary();
+        } catch (IOException e) {
+            throw new DemoException(String.valueOf(e.getMessage()), e);
+        }
+    }
+
+    /** The second half: publishes the model and waits until it is served. */
+    public void publish(ModelOrigin model, int stages, Consumer<String> step)
+            throws InterruptedException {
+        try {
+            long bytes = model.model().fileBytes();
             step.accept("publishing %s, %s".formatted(model.fileName(), Amounts.bytes(bytes)));
             PublishOptions options =
                     PublishOptions.local(List.of(address()), coordinator.time())
@@ -222,7 +245,7 @@ public final class DemoPool implements AutoCloseable {
             modelId = publication.modelId();
             step.accept("workers fetch and load their parts");
             watch.await("the model to be served", this::whole, step);
-        } catch (IOException | StoreException e) {
+        } catch (StoreException e) {
             throw new DemoException(String.valueOf(e.getMessage()), e);
         }
     }

@@ -34,7 +34,7 @@ class DemoIT {
         assertThat(run.out()).containsIgnoringCase("worker");
         assertThat(run.out().strip().split(" ")).hasSizeGreaterThan(4);
         assertThat(run.err())
-                .contains("through", "worker-1", "worker-2", "worker-3")
+                .contains("workers use llama.cpp ", "through", "worker-1", "worker-2", "worker-3")
                 .doesNotContain("WARN", "Exception");
         assertThat(sahkar.workers()).isEmpty();
         assertThat(temporaryFolders()).isEmpty();

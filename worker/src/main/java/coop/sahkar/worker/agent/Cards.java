@@ -90,6 +90,7 @@ final class Cards {
         begin();
         List<Card> cards = library.cards();
         end();
+        library.backendFailures().forEach(failure -> donor.accept("The GPU backend " + failure));
         if (cards.isEmpty() && use.asked()) {
             donor.accept(
                     "llama.cpp "

@@ -46,6 +46,15 @@ final class CardCalls {
         }
     }
 
+    /** False if not even the CPU backend is loaded. */
+    boolean anyDevice() {
+        try {
+            return (long) count.invokeExact() > 0;
+        } catch (Throwable t) {
+            throw Symbols.broken(t);
+        }
+    }
+
     List<Card> list() {
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment free = arena.allocate(JAVA_LONG);

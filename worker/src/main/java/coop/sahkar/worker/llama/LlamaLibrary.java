@@ -40,6 +40,8 @@ public final class LlamaLibrary {
     private static final Pattern GGML =
             Pattern.compile("(lib)?ggml(\\.[a-z]+)?(\\.v?[0-9.]+)?\\.(so|dylib|dll)(\\.[0-9.]+)?");
 
+    private static final Pattern CPU_BACKEND = Pattern.compile("(lib)?ggml-cpu.*\\.(so|dylib|dll)");
+
     /** Where a release lies in its own folder, in a clone, and where it was installed. */
     private static final List<String> PLACES = List.of("", "build/bin", "lib", "lib64", "bin");
 
@@ -55,6 +57,7 @@ public final class LlamaLibrary {
 
     private final @Nullable CardCalls cards;
     private final @Nullable Path drivers;
+    private final List<String> backendFailures = new ArrayList<>();
     private boolean driversLoaded;
     private volatile boolean cardsFailed;
 
@@ -78,15 +81,41 @@ public final class LlamaLibrary {
      * @throws StageException if neither is there for this machine, or can be unpacked and loaded
      */
     public static LlamaLibrary bundled(@Nullable Path home, Path cache) throws StageException {
-        Optional<Path> release = home == null ? Optional.empty() : BundledRelease.in(home);
-        if (release.isPresent()) {
+        if (home != null) {
             try {
-                return inDirectory(release.get());
+                return current(home);
             } catch (StageException e) {
-                LOG.warn("computing with an old llama.cpp, for {}", e.getMessage());
+                LOG.warn("{}", fallbackWarning(e));
             }
         }
         return old(cache);
+    }
+
+    /**
+     * Why workers of the distribution at {@code home} use the old library; empty if they do not.
+     */
+    public static Optional<String> fallbackWarning(Path home) {
+        try {
+            var _ = current(home);
+            return Optional.empty();
+        } catch (StageException e) {
+            return Optional.of(fallbackWarning(e));
+        }
+    }
+
+    private static String fallbackWarning(StageException cause) {
+        return "Falling back to llama.cpp b4916 (March 2025), which uses no GPU and cannot load Qwen3 or later, gpt-oss, Gemma 4, GLM, DeepSeek and most other recent models. Cause: %s."
+                .formatted(cause.getMessage());
+    }
+
+    private static LlamaLibrary current(Path home) throws StageException {
+        Optional<Path> release = BundledRelease.in(home);
+        if (release.isEmpty()) {
+            throw new StageException(
+                    "this build has no current llama.cpp for %s; build again on this system with a network, or name a release with --llama"
+                            .formatted(BundledRelease.here()));
+        }
+        return inDirectory(release.get());
     }
 
     /**
@@ -161,6 +190,10 @@ public final class LlamaLibrary {
             @Nullable Path folder = backends ? origin.getParent() : null;
             LlamaLibrary library = new LlamaLibrary(symbols, abi, folder);
             start(symbols, folder);
+            if (folder != null && library.cards != null && !library.cards.anyDevice()) {
+                // ggml skips a backend that does not load, without a message.
+                throw cannotLoad(find(folder, CPU_BACKEND).orElse(folder.resolve("ggml-cpu")));
+            }
             return library;
         } catch (UnsupportedLibraryException e) {
             throw new StageException(String.valueOf(e.getMessage()), e);
@@ -171,14 +204,17 @@ public final class LlamaLibrary {
         try {
             return SymbolLookup.libraryLookup(file.toAbsolutePath(), PROCESS);
         } catch (IllegalArgumentException e) {
-            throw new UnsupportedLibraryException(
-                    "the library "
-                            + file
-                            + " cannot be loaded ("
-                            + e
-                            + "); check that it is whole, made for this machine, and that the"
-                            + " libraries it needs are installed");
+            throw cannotLoad(file);
         }
+    }
+
+    private static UnsupportedLibraryException cannotLoad(Path file) {
+        String cause =
+                LoadFailure.of(file)
+                        .orElse(
+                                "check that it is complete and built for this machine, and that the libraries it needs are installed");
+        return new UnsupportedLibraryException(
+                "the library %s cannot be loaded: %s".formatted(file, cause));
     }
 
     private static void start(Symbols symbols, @Nullable Path backends) {
@@ -216,7 +252,14 @@ public final class LlamaLibrary {
         if (!driversLoaded && drivers != null && Files.isDirectory(drivers)) {
             try (Stream<Path> files = Files.list(drivers)) {
                 for (Path driver : files.sorted().toList()) {
-                    LOG.debug("{} loads: {}", driver, cards.load(driver));
+                    if (!cards.load(driver)) {
+                        LOG.debug("{} does not load", driver);
+                        LoadFailure.of(driver)
+                                .ifPresent(cause ->
+                                        backendFailures.add(
+                                                "%s cannot be loaded: %s"
+                                                        .formatted(driver.getFileName(), cause)));
+                    }
                 }
             } catch (IOException e) {
                 throw new StageException("the folder " + drivers + " cannot be read: " + e, e);
@@ -224,6 +267,11 @@ public final class LlamaLibrary {
         }
         driversLoaded = true;
         return cards.list();
+    }
+
+    /** Why GPU backends did not load in {@link #cards}, with what to install. */
+    public synchronized List<String> backendFailures() {
+        return List.copyOf(backendFailures);
     }
 
     /** A card has not computed what it should have: none is used any more in this process. */

@@ -61,7 +61,7 @@ class BundledReleaseTest {
     void theBuildHasFetchedACurrentRelease() {
         assumeTrue(
                 ownRelease().findAny().isPresent(),
-                "llama.cpp v0.5 and later: the build has fetched no release for this system (it needs npm)");
+                "llama.cpp v0.5 and later: the build has fetched no release for this system");
         assertThat(TestModels.currentLibraries()).hasSize(1);
     }
 
