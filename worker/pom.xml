@@ -12,7 +12,7 @@
     <description>GGUF, shards, llama.cpp through java.lang.foreign, the stage engine and the ring.</description>
 
     <properties>
-        <!-- For which systems llama.cpp comes along: here, all, none, or names as in src/main/natives/packages. -->
+        <!-- For which systems llama.cpp comes along: here, all, none, keep, or names as in src/main/natives/packages. -->
         <sahkar.natives>here</sahkar.natives>
         <!-- These tests generate and hash gigabytes of weights, and only C2 has intrinsics for SHA-256. The directives keep all other code in C1. -->
         <test.compiler>-XX:+UnlockDiagnosticVMOptions -XX:-DisplayVMOutput -XX:CompilerDirectivesFile=src/test/compiler-directives.json</test.compiler>

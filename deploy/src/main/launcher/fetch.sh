@@ -1,7 +1,8 @@
 #!/bin/sh
 # Brings what this machine lacks into the user's cache, and prints its home: 'fetch.sh jdk' brings a JDK 25 (Eclipse
-# Temurin), 'fetch.sh maven VERSION' an Apache Maven. The environment can name a mirror for each, or say off:
-# SAHKAR_FETCH_JDK answers as api.adoptium.net does, SAHKAR_FETCH_MAVEN has the folders of archive.apache.org/dist.
+# Temurin), 'fetch.sh maven VERSION' an Apache Maven, 'fetch.sh node VERSION' a Node.js with npm. The environment can
+# name a mirror for each, or say off: SAHKAR_FETCH_JDK answers as api.adoptium.net does, SAHKAR_FETCH_MAVEN has the
+# folders of archive.apache.org/dist, SAHKAR_FETCH_NODE those of nodejs.org/dist.
 #
 # An archive is checked, unpacked in a hidden folder, and then renamed: nobody ever finds half of one. What a broken
 # download has left is gone on from, next time too.
@@ -19,6 +20,7 @@ die() {
     case $what in
         jdk) say "Install a JDK 25 (for example Eclipse Temurin), or set JAVA_HOME to one; SAHKAR_FETCH_JDK can name a mirror." ;;
         maven) say "Install Maven 3.9.6 or newer (Debian, Ubuntu: apt-get install maven; macOS: brew install maven); SAHKAR_FETCH_MAVEN can name a mirror." ;;
+        node) say "Install npm (Debian, Ubuntu: apt-get install npm; macOS: brew install node); SAHKAR_FETCH_NODE can name a mirror." ;;
     esac
     exit 2
 }
@@ -79,8 +81,12 @@ bring() { # the URL $1 to the file $2, whose SHA-$3 is to be $4
     done
 }
 
-works() { # is $1 a Maven, or a JDK 25 that runs here?
+works() { # is $1 a Maven, or a Node.js or JDK 25 that runs here?
     if [ -x "$1/bin/mvn" ]; then return; fi
+    if [ "$what" = node ]; then
+        [ -x "$1/bin/npm" ] && "$1/bin/node" --version >/dev/null 2>&1
+        return
+    fi
     java_home=$(first_java_home jdk "$1" "$1/Contents/Home") && "$java_home/bin/java" -version >/dev/null 2>&1
 }
 
@@ -100,12 +106,12 @@ platform() { # how Adoptium calls this system and its processor
     case $(uname -s) in
         Linux) if ldd --version 2>&1 | grep -qi musl; then os=alpine-linux; else os=linux; fi ;;
         Darwin) os=mac ;;
-        *) die "there is no JDK 25 here, and none can be fetched for $(uname -s)." ;;
+        *) die "there is no $name here, and none can be fetched for $(uname -s)." ;;
     esac
     case $(uname -m) in
         x86_64 | amd64) processor=x64 ;;
         aarch64 | arm64) processor=aarch64 ;;
-        *) die "there is no JDK 25 here, and none can be fetched for $(uname -m)." ;;
+        *) die "there is no $name here, and none can be fetched for $(uname -m)." ;;
     esac
 }
 
@@ -154,10 +160,33 @@ fetch_maven() { # version $1
     echo "$maven_home"
 }
 
+fetch_node() { # version $1
+    node_home=$cache/node-v$1
+    if ! works "$node_home"; then
+        platform
+        case $os in
+            mac) os=darwin ;;
+            alpine-linux) die "there is no npm here, and Node.js offers no build for musl." ;;
+        esac
+        if [ "$processor" = aarch64 ]; then processor=arm64; fi
+        from=${SAHKAR_FETCH_NODE:-https://nodejs.org/dist}
+        archive=node-v$1-$os-$processor.tar.gz
+        link=${from%/}/v$1/$archive
+        say "there is no npm here: fetching Node.js $1 (about 55 MB, once) into $cache"
+        download "${from%/}/v$1/SHASUMS256.txt" "$scratch/sums" || die "Node.js could not be fetched from ${from%/}"
+        sum=$(tr -d '\r' <"$scratch/sums" | sed -n 's/^\([0-9a-f]\{64\}\) [ *]'"$archive"'$/\1/p')
+        [ -n "$sum" ] || die "${from%/}/v$1/SHASUMS256.txt holds no checksum for $archive."
+        bring "$link" "$parts/$sum.part" 256 "$sum" || die "Node.js could not be fetched from $link"
+        unpack "$parts/$sum.part" "$node_home"
+    fi
+    echo "$node_home"
+}
+
 what=$1
 case $what in
     jdk) allowed=${SAHKAR_FETCH_JDK:-} name="JDK 25" ;;
     maven) allowed=${SAHKAR_FETCH_MAVEN:-} name=Maven ;;
+    node) allowed=${SAHKAR_FETCH_NODE:-} name=npm ;;
 esac
 case $allowed in
     '' | http://* | https://*) ;;

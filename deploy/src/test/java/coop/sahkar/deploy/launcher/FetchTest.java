@@ -5,82 +5,27 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import coop.sahkar.testing.SystemStage;
-import coop.sahkar.testing.TestDefaults;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.attribute.PosixFilePermissions;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Random;
 import java.util.concurrent.CountDownLatch;
 import java.util.stream.Stream;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /**
- * What a machine without a JDK or Maven does: the scripts as they are, with small tools of the same
- * shape from a site of this machine. What the scripts may call lies in a folder of its own, so that
- * a test can leave something out. It needs curl, wget, flock and unshare, which the demo does not.
+ * What a machine without a JDK, Maven or npm does: the scripts as they are, with small tools of the
+ * same shape from a site of this machine. What the scripts may call lies in a folder of its own, so
+ * that a test can leave something out. It needs curl, wget, flock and unshare, which the demo does
+ * not.
  */
 @SystemStage
-class FetchTest {
-    private static final Path SCRIPTS = Path.of("src/main/launcher").toAbsolutePath();
-
-    /** All that the scripts use, on any system; what this one does not have is left out. */
-    private static final List<String> TOOLS =
-            List.of(
-                    ("cat curl cut dirname flock grep gzip head ldd ls mkdir mktemp mount mv openssl"
-                                    + " readlink rm sed sh sha256sum sha512sum shasum sort tar tr"
-                                    + " uname wc wget")
-                            .split(" ", -1));
-
-    private static final String JDK = "jdk-25.0.9+1";
-
-    @TempDir private Path folder = Path.of("");
-    private Path tools = Path.of("");
-    private Path cache = Path.of("");
-    private ToolSite site = new ToolSite(new byte[0], new byte[0]);
-
-    private record Run(int exitCode, String out, String err) {}
-
-    /** A script that runs. */
-    private record Running(Process process, Path out, Path err) {
-        Run end() throws IOException, InterruptedException {
-            int code = exitCodeOf(process);
-            return new Run(code, Files.readString(out).strip(), Files.readString(err));
-        }
-    }
-
+class FetchTest extends BareMachine {
     FetchTest() throws IOException {}
-
-    @BeforeEach
-    void prepare() throws Exception {
-        tools = Files.createDirectory(folder.resolve("tools"));
-        cache = folder.resolve("home/.cache/sahkar");
-        for (String name : TOOLS) {
-            Optional<Path> tool = installed(name);
-            if (tool.isPresent()) {
-                Files.createSymbolicLink(tools.resolve(name), tool.orElseThrow());
-            }
-        }
-        site.close();
-        site = new ToolSite(jdk(""), maven());
-    }
-
-    @AfterEach
-    void end() throws IOException {
-        site.close();
-        for (String name : TOOLS) {
-            Files.deleteIfExists(tools.resolve(name)); // a link that JUnit would warn of
-        }
-    }
 
     @Test
     void aJdkIsFetchedOnceAndKept() throws Exception {
@@ -238,6 +183,47 @@ class FetchTest {
         assertThat(run.err()).contains("there is no Maven here: fetching Apache Maven 3.");
     }
 
+    @ParameterizedTest
+    @CsvSource({
+        "Linux, x86_64, linux-x64",
+        "Linux, aarch64, linux-arm64",
+        "Darwin, x86_64, darwin-x64",
+        "Darwin, arm64, darwin-arm64"
+    })
+    void nodeIsFetchedOnceForThisSystem(String system, String machine, String build)
+            throws Exception {
+        imitate(
+                "uname",
+                "if [ $1 = -s ]; then echo %s; else echo %s; fi".formatted(system, machine));
+        offerNode("echo v22.1.0", "echo 10.0.0");
+
+        Run first = run("fetch.sh", "node", "22.1.0");
+        Run second = run("fetch.sh", "node", "22.1.0");
+
+        assertThat(first.out()).as(first.err()).isEqualTo(cache.resolve("node-v22.1.0").toString());
+        assertThat(first.err()).startsWith("sahkar: there is no npm here: fetching Node.js 22.1.0");
+        assertThat(second).isEqualTo(new Run(0, first.out(), ""));
+        assertThat(site.asked)
+                .containsExactly(
+                        "/dist/v22.1.0/SHASUMS256.txt",
+                        "/dist/v22.1.0/node-v22.1.0-" + build + ".tar.gz");
+        assertNothingIsLeftBut("node-v22.1.0");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, exit 0, has another checksum", "false, exit 127, does not run here"})
+    void anUnusableNodeIsNotKept(boolean wrongChecksum, String node, String message)
+            throws Exception {
+        offerNode(node, "exit 0");
+        site.lies = wrongChecksum;
+
+        Run run = run("fetch.sh", "node", "22.1.0");
+
+        assertThat(run.exitCode()).isEqualTo(2);
+        assertThat(run.err()).contains(message, "Install npm", "SAHKAR_FETCH_NODE");
+        assertNothingIsLeftBut();
+    }
+
     private void assertRefused(Map<String, String> environment, String why) throws Exception {
         List<String> command = List.of("sh", SCRIPTS.resolve("fetch.sh").toString(), "jdk");
         Run run = start(command, "refused", environment).end();
@@ -263,104 +249,5 @@ class FetchTest {
                     .mapToLong(file -> file.toFile().length())
                     .sum();
         }
-    }
-
-    private Run run(String script, String... arguments) throws Exception {
-        List<String> command = new ArrayList<>(List.of("sh", SCRIPTS.resolve(script).toString()));
-        command.addAll(List.of(arguments));
-        return start(command, script).end();
-    }
-
-    private Running start(List<String> command, String name) throws IOException {
-        return start(command, name, Map.of());
-    }
-
-    private Running start(List<String> command, String name, Map<String, String> more)
-            throws IOException {
-        Path out = folder.resolve(name + ".out");
-        Path err = folder.resolve(name + ".err");
-        ProcessBuilder builder =
-                new ProcessBuilder(command)
-                        .redirectOutput(out.toFile())
-                        .redirectError(err.toFile());
-        builder.environment().clear();
-        builder.environment()
-                .putAll(
-                        Map.of(
-                                "PATH", tools.toString(),
-                                "HOME", folder.resolve("home").toString(),
-                                "SAHKAR_FETCH_JDK", site.address(),
-                                "SAHKAR_FETCH_MAVEN", site.address() + "/"));
-        builder.environment().putAll(more);
-        return new Running(builder.start(), out, err);
-    }
-
-    /** Leaves one of the programs that can fetch, or none. */
-    private void only(String client) throws IOException {
-        for (String other : List.of("curl", "wget")) {
-            if (!other.equals(client)) {
-                Files.deleteIfExists(tools.resolve(other));
-            }
-        }
-        assumeTrue(
-                client.equals("neither") || Files.exists(tools.resolve(client)),
-                "fetching with " + client + ", which is not installed");
-    }
-
-    /** Puts a script in the place of a tool. */
-    private void imitate(String tool, String script) throws IOException {
-        Files.deleteIfExists(tools.resolve(tool));
-        write(tools.resolve(tool), script);
-    }
-
-    private byte[] jdk(String home) throws Exception {
-        Path top = folder.resolve(JDK + home);
-        write(top.resolve("bin/java"), "echo 'openjdk version \"25.0.9\"' >&2");
-        write(top.resolve("bin/javac"), "exit 1");
-        Files.writeString(top.resolve("release"), "JAVA_VERSION=\"25.0.9\"\n");
-        byte[] noise = new byte[300_000]; // more than is written at once
-        new Random(1).nextBytes(noise);
-        Files.write(top.resolve("modules"), noise);
-        return packed(JDK);
-    }
-
-    private byte[] maven() throws Exception {
-        String name = "apache-maven-any";
-        write(folder.resolve(name).resolve("bin/mvn"), "echo \"$* with $JAVA_HOME\"");
-        return packed(name);
-    }
-
-    /** Packs a folder, and takes it away. */
-    private byte[] packed(String name) throws Exception {
-        Path archive = folder.resolve(name + ".tar.gz");
-        Process tar =
-                new ProcessBuilder("tar", "-czf", archive.toString(), "-C", folder.toString(), name)
-                        .inheritIO()
-                        .start();
-        assertThat(exitCodeOf(tar)).isZero();
-        Files.move(folder.resolve(name), Files.createTempDirectory(folder, "packed").resolve(name));
-        return Files.readAllBytes(archive);
-    }
-
-    private static int exitCodeOf(Process process) throws InterruptedException {
-        if (!process.waitFor(TestDefaults.HANG)) {
-            process.descendants().forEach(ProcessHandle::destroyForcibly);
-            process.destroyForcibly();
-            throw new AssertionError("the process hangs: " + process);
-        }
-        return process.exitValue();
-    }
-
-    private static void write(Path script, String text) throws IOException {
-        Files.createDirectories(script.getParent());
-        Files.writeString(script, "#!/bin/sh\n" + text + "\n");
-        Files.setPosixFilePermissions(script, PosixFilePermissions.fromString("rwxr-xr-x"));
-    }
-
-    private static Optional<Path> installed(String tool) {
-        return Stream.of(System.getenv("PATH").split(":"))
-                .map(place -> Path.of(place, tool))
-                .filter(Files::isExecutable)
-                .findFirst();
     }
 }

@@ -17,10 +17,15 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * A site of this machine that offers a JDK as Adoptium's API does, and a Maven as Apache's download
- * site does. It can be told to fail.
+ * A local mirror of Adoptium's API, Apache's download site, Node.js's download site and an npm
+ * registry with one package. It can be told to fail.
  */
 final class ToolSite implements AutoCloseable {
+    static final String NPM_PACKAGE = "llama-build";
+    static final String NPM_VERSION = "1.0.0";
+
+    private static final String NODE = "/dist/v";
+    private static final String TARBALL = "/npm/llama-build.tgz";
     private static final String ASSETS = "/v3/assets/latest/25/hotspot";
     private static final String LINK = "/releases/OpenJDK25U.tar.gz";
     private static final String CONTENT = "/content";
@@ -42,7 +47,7 @@ final class ToolSite implements AutoCloseable {
     /** Whether a download can begin elsewhere than at the start. */
     volatile boolean ranges = true;
 
-    /** Whether it tells another checksum than the JDK's. */
+    /** Whether it tells wrong checksums for the JDK and Node.js. */
     volatile boolean lies;
 
     /** Whether it has a JDK to offer. */
@@ -50,6 +55,12 @@ final class ToolSite implements AutoCloseable {
 
     /** Until when a download waits after its first half. */
     volatile CountDownLatch hold = new CountDownLatch(0);
+
+    /** The archive of Node.js for every version and system; empty if there is none. */
+    volatile byte[] node = new byte[0];
+
+    /** The tarball of {@link #NPM_PACKAGE}; empty if the registry does not have it. */
+    volatile byte[] npmPackage = new byte[0];
 
     ToolSite(byte[] jdk, byte[] maven) throws IOException {
         this.jdk = jdk;
@@ -78,12 +89,41 @@ final class ToolSite implements AutoCloseable {
             } else if (path.startsWith(MAVEN) && path.endsWith(".sha512")) {
                 send(exchange, 200, digest("SHA-512", maven) + "\n");
             } else if (path.startsWith(MAVEN)) {
-                exchange.sendResponseHeaders(200, maven.length);
-                exchange.getResponseBody().write(maven);
+                send(exchange, 200, maven);
+            } else if (path.startsWith(NODE) && node.length > 0) {
+                sendNode(exchange, path);
+            } else if (path.equals("/npm/" + NPM_PACKAGE) && npmPackage.length > 0) {
+                send(exchange, 200, packageDocument());
+            } else if (path.equals(TARBALL)) {
+                send(exchange, 200, npmPackage);
             } else {
                 send(exchange, 404, "not here");
             }
         }
+    }
+
+    private void sendNode(HttpExchange exchange, String path) throws IOException {
+        if (!path.endsWith("/SHASUMS256.txt")) {
+            send(exchange, 200, node);
+            return;
+        }
+        String version = path.substring(NODE.length(), path.lastIndexOf('/'));
+        String checksum = lies ? "f".repeat(64) : digest("SHA-256", node);
+        StringBuilder list = new StringBuilder();
+        for (String build : List.of("darwin-arm64", "darwin-x64", "linux-arm64", "linux-x64")) {
+            String name = "node-v" + version + "-" + build;
+            list.append(checksum + "  " + name + ".tar.gz\n");
+            list.append("0".repeat(64) + "  " + name + ".tar.xz\n");
+        }
+        send(exchange, 200, list.toString());
+    }
+
+    private String packageDocument() {
+        return """
+        {"name": "%1$s", "dist-tags": {"latest": "%2$s"},
+         "versions": {"%2$s": {"name": "%1$s", "version": "%2$s", "dist": {"tarball": "%3$s"}}}}
+        """
+                .formatted(NPM_PACKAGE, NPM_VERSION, address() + TARBALL);
     }
 
     private void sendJdk(HttpExchange exchange) throws IOException {
@@ -154,7 +194,10 @@ final class ToolSite implements AutoCloseable {
     }
 
     private static void send(HttpExchange exchange, int status, String text) throws IOException {
-        byte[] bytes = text.getBytes(StandardCharsets.UTF_8);
+        send(exchange, status, text.getBytes(StandardCharsets.UTF_8));
+    }
+
+    private static void send(HttpExchange exchange, int status, byte[] bytes) throws IOException {
         exchange.sendResponseHeaders(status, bytes.length);
         exchange.getResponseBody().write(bytes);
     }
