@@ -89,6 +89,9 @@ final class RaftSettings {
         RaftServerConfigKeys.Log.setWriteBufferSize(p, size(MAX_COMMAND_BYTES + ENVELOPE_BYTES));
         RaftServerConfigKeys.Log.setQueueByteLimit(p, size(QUEUE_BYTES));
         RaftServerConfigKeys.Log.Appender.setBufferByteLimit(p, size(MAX_COMMAND_BYTES));
+        // With this on, a Ratis 3.3.0 follower drops a request that starts at the same index as one
+        // in progress, even a longer one, and acknowledges entries that it never stored.
+        RaftServerConfigKeys.Log.setAppendEntriesComposeEnabled(p, false);
         RaftServerConfigKeys.Log.setPurgeUptoSnapshotIndex(p, true);
         RaftServerConfigKeys.Write.setByteLimit(p, size(QUEUE_BYTES));
     }
