@@ -37,7 +37,7 @@ public final class CallReader {
         REST,
         /** Behind a call. */
         BEHIND,
-        /** In text in which no call can begin. */
+        /** In text in which only a marker can begin a call. */
         PLAIN,
         /** Where nothing is told any more. */
         OVER
@@ -49,15 +49,8 @@ public final class CallReader {
             Pattern.compile("\\s{0,16}(?:\\[TOOL_CALLS\\])?\\s{0,16}\\[\\s{0,16}(?=\\{)");
     private static final Pattern BARE =
             Pattern.compile("\\s{0,16}(?:<\\|python_tag\\|>)?\\s{0,16}(?=\\{)");
-    private static final Pattern HEADER =
-            Pattern.compile(
-                    "\\s{0,16}\\{\\s{0,16}\"name\"\\s{0,16}:\\s{0,16}\"("
-                            + Limits.TOOL_NAME
-                            + ")\"\\s{0,16},"
-                            + "\\s{0,16}\"(?:arguments|parameters)\"\\s{0,16}:\\s{0,16}(?=\\{)");
-    private static final Pattern REST =
-            Pattern.compile(
-                    "\\s{0,16}(?:,\\s{0,16}\"id\"\\s{0,16}:\\s{0,16}\"[^\"]{0,64}\"\\s{0,16})?\\}");
+    private static final Pattern LIST_AFTER_TEXT =
+            Pattern.compile("\\s{0,16}\\[TOOL_CALLS\\]\\s{0,16}(?:\\[\\s{0,16})?(?=\\{)");
     private static final Pattern BEHIND_TAGGED =
             Pattern.compile("\\s{0,16}(?:</tool_call>)?\\s{0,16}");
     private static final Pattern BEHIND_OTHERS = Pattern.compile("\\s{0,16}[,;\\]]?\\s{0,16}");
@@ -68,6 +61,11 @@ public final class CallReader {
     private final JsonEnd end = new JsonEnd();
     private State state = State.TEXT;
     private String opened = "";
+    private CallHeader header = new CallHeader(false);
+
+    /** Objects of the current call whose closing brace is still to come. */
+    private int openObjects;
+
     private int calls;
 
     public CallReader(CallSyntax syntax, CallRules rules) {
@@ -107,7 +105,10 @@ public final class CallReader {
             case ARGUMENTS -> arguments(parts);
             case REST -> rest(last);
             case BEHIND -> behind(last);
-            case PLAIN -> say(parts, held.length());
+            case PLAIN ->
+                    syntax == CallSyntax.LISTED
+                            ? find(LIST_AFTER_TEXT, parts, last)
+                            : say(parts, held.length());
             case OVER -> {
                 held.setLength(0);
                 yield false;
@@ -117,7 +118,7 @@ public final class CallReader {
 
     private boolean text(List<Part> parts, boolean last) {
         if (syntax == CallSyntax.TAGGED) {
-            return tagged(parts, last);
+            return find(TAG, parts, last);
         }
         Matcher opening = (syntax == CallSyntax.LISTED ? LIST : BARE).matcher(held);
         if (opening.lookingAt()) {
@@ -126,8 +127,8 @@ public final class CallReader {
         return (last || !opening.hitEnd()) && enter(State.PLAIN);
     }
 
-    private boolean tagged(List<Part> parts, boolean last) {
-        Matcher opening = TAG.matcher(held);
+    private boolean find(Pattern marker, List<Part> parts, boolean last) {
+        Matcher opening = marker.matcher(held);
         if (opening.find()) {
             String tag = opening.group();
             say(parts, opening.start());
@@ -145,23 +146,36 @@ public final class CallReader {
     }
 
     private boolean open(String opening) {
-        opened = opening;
         held.delete(0, opening.length());
+        return startHeader(opening);
+    }
+
+    /**
+     * @param opening the text that precedes the object, which is emitted if that is not a call
+     */
+    private boolean startHeader(String opening) {
+        opened = opening;
+        header = new CallHeader(syntax == CallSyntax.BARE);
         return enter(State.HEADER);
     }
 
     private boolean header(List<Part> parts, boolean last) {
-        Matcher header = HEADER.matcher(held);
-        if (header.lookingAt() && rules.names().contains(header.group(1))) {
-            parts.add(new Part.Begun(calls++, header.group(1)));
-            held.delete(0, header.end());
-            return enter(State.ARGUMENTS);
-        }
-        if (header.hitEnd() && !last) {
+        CallHeader.Result result = header.scan(held);
+        boolean offered = rules.names().contains(header.name());
+        if (result == CallHeader.Result.INCOMPLETE
+                && !last
+                && (offered || header.name().isEmpty())) {
             return false;
         }
-        parts.add(new Part.Text(opened));
-        return enter(syntax == CallSyntax.TAGGED ? State.TEXT : State.PLAIN);
+        boolean complete = result == CallHeader.Result.COMPLETE;
+        if (!offered || !(complete || result == CallHeader.Result.ARGUMENTS_FOLLOW)) {
+            parts.add(new Part.Text(opened));
+            return enter(syntax == CallSyntax.TAGGED ? State.TEXT : State.PLAIN);
+        }
+        parts.add(new Part.Begun(calls++, header.name()));
+        held.replace(0, header.length(), header.arguments());
+        openObjects = header.depth();
+        return enter(State.ARGUMENTS);
     }
 
     private boolean arguments(List<Part> parts) {
@@ -182,9 +196,12 @@ public final class CallReader {
     }
 
     private boolean rest(boolean last) {
-        Matcher rest = REST.matcher(held);
+        Matcher rest = CallHeader.TRAILER.matcher(held);
         if (rest.lookingAt()) {
             held.delete(0, rest.end());
+            if (--openObjects > 0) {
+                return true;
+            }
         } else if (rest.hitEnd() && !last) {
             return false;
         }
@@ -204,8 +221,7 @@ public final class CallReader {
             return enter(State.TEXT);
         }
         boolean another = !held.isEmpty() && held.charAt(0) == '{';
-        opened = between;
-        return enter(another ? State.HEADER : State.PLAIN);
+        return another ? startHeader(between) : enter(State.PLAIN);
     }
 
     private boolean enter(State next) {

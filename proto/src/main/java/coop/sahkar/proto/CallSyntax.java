@@ -44,6 +44,15 @@ public enum CallSyntax {
     /** The gateway's rule for what stands in a call behind <code>{"name"</code>. */
     public static final String REST = "call-rest";
 
+    /**
+     * The gateway's rule for a call's members in any order, with the closing brace. Older gateways
+     * define neither this rule nor {@link #ARGUMENTS_FIRST}.
+     */
+    public static final String MEMBERS = "call-members";
+
+    /** The gateway's rule for what follows the key of arguments that precede the name. */
+    public static final String ARGUMENTS_FIRST = "call-arguments-first";
+
     private final String open;
     private final String close;
     private final String between;
@@ -68,11 +77,12 @@ public enum CallSyntax {
     /** A grammar that leaves open how calls are written, with the rules it lacks. */
     public String complete(String grammar) {
         String whole = grammar + rules();
+        boolean anyOrder = grammar.contains("\n" + MEMBERS + " ::= ");
         if (grammar.startsWith("root ::= " + FREE + "\n")) {
-            return whole + FreeCalls.rules(this, FREE, true);
+            return whole + FreeCalls.rules(this, FREE, true, anyOrder);
         }
         return grammar.startsWith("root ::= " + FREE_ONE + "\n")
-                ? whole + FreeCalls.rules(this, FREE_ONE, false)
+                ? whole + FreeCalls.rules(this, FREE_ONE, false, anyOrder)
                 : whole;
     }
 

@@ -7,21 +7,32 @@ package coop.sahkar.proto;
  */
 final class FreeCalls {
     private static final String BLANKS = " \\t\\r\\n";
-    private static final String NAME = "{\\\"name\\\"";
     private static final int MOST_MORE_CALLS = 7;
 
-    private final StringBuilder rules = new StringBuilder();
+    /** After one of these, {@code <tool_call>} was only mentioned, as happens in reasoning. */
+    private static final String PUNCTUATION = "`'\".,:)";
 
-    private FreeCalls() {}
+    private final StringBuilder rules = new StringBuilder();
+    private final boolean anyOrder;
+
+    private FreeCalls(boolean anyOrder) {
+        this.anyOrder = anyOrder;
+    }
 
     /**
      * The rules.
      *
      * @param root name of the first
      * @param many whether several calls may follow each other
+     * @param anyOrder whether the gateway defined {@link CallSyntax#MEMBERS}
      */
-    static String rules(CallSyntax syntax, String root, boolean many) {
-        FreeCalls free = new FreeCalls();
+    static String rules(CallSyntax syntax, String root, boolean many, boolean anyOrder) {
+        FreeCalls free = new FreeCalls(anyOrder);
+        free.rule("free-gap", "[" + BLANKS + "]{0,16}");
+        free.rule(
+                "free-object",
+                "\"{\" free-gap "
+                        + (anyOrder ? CallSyntax.MEMBERS : "\"\\\"name\\\"\" " + CallSyntax.REST));
         switch (syntax) {
             case TAGGED -> free.tagged(root, many);
             case LISTED -> free.listed(root, many);
@@ -45,8 +56,12 @@ final class FreeCalls {
         }
         rule(
                 "free-call",
-                "\"\\n\"? \"%s\" %s %s%s"
-                        .formatted(NAME, CallSyntax.REST, CallSyntax.END, many ? " free-0" : ""));
+                "(\"\\n\" free-gap)? free-tagged | \" \" free-spaced | \"<\" free-1 | [%s] free-0"
+                        .formatted(PUNCTUATION));
+        rule(
+                "free-spaced",
+                "free-tagged | \"\\n\" free-gap free-tagged | \"<\" free-1 | [^{<\\n] free-0");
+        rule("free-tagged", "free-object free-gap \"</tool_call>\"" + (many ? " free-0" : ""));
     }
 
     /** Calls are a list at the beginning, or there is none. */
@@ -62,10 +77,9 @@ final class FreeCalls {
                         .formatted(BLANKS, BLANKS));
         state("free-list", '{', "free-key");
         word("free-mark-", "OOL_CALLS]", "free-marked");
-        rule("free-marked", "\" \"? \"[%s\" free-calls".formatted(NAME));
+        rule("free-marked", "free-gap \"[\" free-gap free-object free-after");
         key();
-        String more = many ? more() : "";
-        rule("free-calls", CallSyntax.REST + more + " " + CallSyntax.CLOSE);
+        rule("free-after", (many ? more("\",\" free-gap") : "") + "free-gap \"]\"");
     }
 
     /** The calls are the whole answer, or there is none. */
@@ -78,17 +92,30 @@ final class FreeCalls {
         word("free-mark-", "|python_tag|>", "free-marked");
         state("free-marked", '{', "free-key");
         key();
-        rule("free-calls", CallSyntax.REST + (many ? more() : ""));
+        rule("free-after", many ? more("([,;] free-gap)?") + "free-gap" : "\"\"");
     }
 
-    private static String more() {
-        return " (%s call){0,%s}".formatted(CallSyntax.BETWEEN, MOST_MORE_CALLS);
+    private static String more(String separator) {
+        return "(free-gap %s free-object){0,%s} ".formatted(separator, MOST_MORE_CALLS);
     }
 
-    /** Behind the brace of what may be a call; text of any kind ends up in {@code free-text}. */
+    /**
+     * After the brace of what may be a call: the first member decides. Other text ends up in {@code
+     * free-text}.
+     */
     private void key() {
-        state("free-key", '"', "free-name-0");
-        word("free-name-", "name\"", "free-calls");
+        state("free-key", '"', anyOrder ? "free-member" : "free-name-0");
+        word("free-name-", "name\"", CallSyntax.REST + " free-after");
+        if (anyOrder) {
+            rule(
+                    "free-member",
+                    "\"\" | \"n\" free-name-1 | \"t\" free-type-0 | \"p\" free-parameters-0 | [^ntp] free-text");
+            word(
+                    "free-type-",
+                    "ype\": \"function\",",
+                    "free-gap " + CallSyntax.MEMBERS + " free-after");
+            word("free-parameters-", "arameters\"", CallSyntax.ARGUMENTS_FIRST + " free-after");
+        }
         rule("free-text", "\"\" | . free-text");
     }
 

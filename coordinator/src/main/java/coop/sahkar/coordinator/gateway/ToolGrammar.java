@@ -14,6 +14,25 @@ import java.util.Set;
 final class ToolGrammar {
     private static final String ROOT = "root ::= ";
 
+    /** The spellings of a call that {@link coop.sahkar.proto.CallReader} accepts. */
+    private static final String MEMBER_RULES =
+            """
+            member-gap ::= [ \\t\\r\\n]{0,16}
+            member-colon ::= member-gap ":" member-gap
+            member-comma ::= member-gap "," member-gap
+            member-id ::= "\\"id\\"" member-colon "\\"" [a-zA-Z0-9_-]{0,64} "\\""
+            member-ignored ::= "\\"type\\"" member-colon "\\"function\\"" | member-id
+            member-next ::= member-comma (member-ignored member-comma)?
+            member-key ::= "\\"arguments\\"" | "\\"parameters\\""
+            member-arguments ::= member-next member-key member-colon
+            member-name ::= member-next "\\"name\\"" member-colon
+            member-close ::= (member-comma member-ignored){0,2} member-gap "}"
+            member-plain ::= "\\"name\\"" %1$s | member-key %2$s
+            member-nested ::= "\\"function\\"" (%1$s | member-colon "{" member-gap member-plain member-close)
+            %3$s ::= (member-ignored member-comma){0,2} (member-plain | member-nested)
+            """
+                    .formatted(CallSyntax.REST, CallSyntax.ARGUMENTS_FIRST, CallSyntax.MEMBERS);
+
     private final Set<String> rules = new LinkedHashSet<>();
     private final LooseSchema loose = new LooseSchema();
 
@@ -59,14 +78,17 @@ final class ToolGrammar {
         ToolGrammar made = new ToolGrammar(false);
         made.add(ROOT + (parallel ? CallSyntax.FREE : CallSyntax.FREE_ONE));
         made.addCalls(tools, true);
-        List<String> rests = new ArrayList<>();
+        List<String> nameFirst = new ArrayList<>();
+        List<String> argumentsFirst = new ArrayList<>();
         for (int i = 0; i < tools.size(); i++) {
-            rests.add("rest-" + i);
-            made.add(
-                    "rest-%d ::= \": \\\"%s\\\"\" %s args-%d \"}\""
-                            .formatted(i, tools.get(i).name(), CallSyntax.KEY, i));
+            String name = "\"\\\"%s\\\"\"".formatted(tools.get(i).name());
+            nameFirst.add("%s member-arguments args-%d".formatted(name, i));
+            argumentsFirst.add("args-%d member-name %s".formatted(i, name));
         }
-        made.add(CallSyntax.REST + " ::= " + String.join(" | ", rests));
+        String rule = "%s ::= member-colon (%s) member-close";
+        made.add(rule.formatted(CallSyntax.REST, String.join(" | ", nameFirst)));
+        made.add(rule.formatted(CallSyntax.ARGUMENTS_FIRST, String.join(" | ", argumentsFirst)));
+        MEMBER_RULES.lines().forEach(made::add);
         return made.isTooLarge() ? "" : made.written();
     }
 

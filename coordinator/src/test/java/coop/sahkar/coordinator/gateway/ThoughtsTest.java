@@ -3,11 +3,13 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.CallReader;
+import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.Started;
 import coop.sahkar.proto.v1.ThoughtMarks;
 import java.util.Objects;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -128,11 +130,30 @@ class ThoughtsTest {
         assertThat(read(marks, "<thin", length)).isEqualTo("|<thin");
         assertThat(read(marks, "<think>cut </th", length)).isEqualTo("cut </th|");
         assertThat(read(marks.setBegun(true), "a</think>b", length)).isEqualTo("a|b");
+        assertThat(read(marks, "<think>\na</think>b", length)).isEqualTo("a|b");
+        assertThat(read(marks, "<th", length)).isEqualTo("<th|");
+        assertThat(read(marks.setBegun(false), "\n</think>\n\nb", length)).isEqualTo("|b");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3, 7, 1000})
+    void aCallInReasoningCountsOnlyIfTheResponseEndsWithIt(int length) {
+        ThoughtMarks.Builder marks =
+                ThoughtMarks.newBuilder().setBegin("<think>").setEnd("</think>").setBegun(true);
+        String call = "<tool_call>\n{\"name\": \"add\", \"arguments\": {}}\n</tool_call>";
+        assertThat(read(marks, "a" + call + "\n" + call, length)).isEqualTo("a|add {};add {};");
+        assertThat(read(marks, "a" + call + "?</think>" + call, length))
+                .isEqualTo("a" + call + "?|add {};");
+        assertThat(read(marks, "a" + call + " or", length)).isEqualTo("a" + call + " or|");
+        String cutOff = call.substring(0, call.indexOf('}'));
+        assertThat(read(marks, "a" + cutOff, length)).isEqualTo("a" + cutOff + "|");
     }
 
     private static String read(ThoughtMarks.Builder marks, String text, int length) {
         Started started = Started.newBuilder().setThoughts(marks).build();
-        AnswerReader reader = Objects.requireNonNull(AnswerReader.of(started, null));
+        AnswerReader reader =
+                Objects.requireNonNull(
+                        AnswerReader.of(started, new CallRules(Set.of("add"), true)));
         StringBuilder thoughts = new StringBuilder();
         StringBuilder said = new StringBuilder();
         for (int at = 0; at < text.length(); at += length) {
@@ -146,7 +167,13 @@ class ThoughtsTest {
     private static void add(AnswerReader.More more, StringBuilder thoughts, StringBuilder said) {
         thoughts.append(more.thought());
         for (CallReader.Part part : more.parts()) {
-            said.append(((CallReader.Part.Text) part).text());
+            said.append(
+                    switch (part) {
+                        case CallReader.Part.Text(String text) -> text;
+                        case CallReader.Part.Begun(_, String name) -> name + " ";
+                        case CallReader.Part.Arguments(_, String json) -> json;
+                        case CallReader.Part.Ended _ -> ";";
+                    });
         }
     }
 }

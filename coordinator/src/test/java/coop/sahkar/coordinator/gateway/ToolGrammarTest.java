@@ -98,8 +98,10 @@ class ToolGrammarTest {
         String tools = "{\"tools\":[" + ADD.formatted("") + "]}";
         assertThat(grammar(tools, ""))
                 .startsWith("root ::= calls-free\n")
-                .contains("call-rest ::= rest-0\n")
-                .contains("rest-0 ::= \": \\\"add\\\"\" call-key args-0 \"}\"\n");
+                .contains(
+                        "call-rest ::= member-colon (\"\\\"add\\\"\" member-arguments args-0) member-close\n")
+                .contains(
+                        "call-arguments-first ::= member-colon (args-0 member-name \"\\\"add\\\"\") member-close\n");
         assertThat(grammar("{\"parallel_tool_calls\":false," + tools.substring(1), ""))
                 .startsWith("root ::= call-free\n");
         assertThat(grammar(tools, SchemaGrammar.anyObject()))

@@ -21,6 +21,11 @@ public interface Vocabulary {
         return piece(token);
     }
 
+    /** The special tokens that give a chat its structure, of any token type. */
+    default Markers markers() {
+        return Markers.NONE;
+    }
+
     /** Whether generation ends with this token. */
     boolean endsGeneration(int token);
 }

@@ -1,159 +1,231 @@
 package coop.sahkar.worker.head;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
+import coop.sahkar.proto.JsonEnd;
 import coop.sahkar.proto.Limits;
-import coop.sahkar.worker.engine.Vocabulary;
-import java.io.ByteArrayOutputStream;
+import coop.sahkar.worker.engine.Markers;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The text of an answer that comes as messages in channels, as gpt-oss writes it: {@code
- * <|channel|>analysis<|message|>…<|end|><|start|>assistant<|channel|>final<|message|>…}. It comes
- * out as other models write theirs: thoughts between {@link #THOUGHT} and {@link #THOUGHT_END}, and
- * calls of functions between the tags of {@link coop.sahkar.proto.CallSyntax#TAGGED}.
+ * Translates a response that consists of messages with headers, such as gpt-oss's Harmony format:
+ * {@code <|channel|>analysis<|message|>…<|end|><|start|>assistant<|channel|>final<|message|>…}.
+ * Muse and Solar Open write variants of it. Reasoning comes out between {@link #THOUGHT} and {@link
+ * #THOUGHT_END}, and JSON tool calls in {@link coop.sahkar.proto.CallSyntax#TAGGED}.
+ *
+ * <p>Markers are recognized by token id, so the same text in ordinary tokens stays text. Strings in
+ * this class hold one byte of UTF-8 per character.
  */
 final class ChannelText implements Spelling {
     static final String THOUGHT = "<think>";
     static final String THOUGHT_END = "</think>";
 
-    /** What a prompt ends with where the answer is to have a form from its first token on. */
-    static final String ANSWER = "<|channel|>final<|message|>";
+    private static final Pattern CHANNEL =
+            Pattern.compile(".*<\\|channel\\|>\\s*(\\w+)", Pattern.DOTALL);
+    private static final Pattern RECIPIENT =
+            Pattern.compile("\\bto=(functions\\.)?(" + Limits.TOOL_NAME + ")");
 
-    private static final Pattern CHANNEL = Pattern.compile("<\\|channel\\|>\\s*(\\w+)");
-    private static final Pattern FUNCTION =
-            Pattern.compile("\\bto=functions\\.(" + Limits.TOOL_NAME + ")");
+    /** Starts a response whose first header names a recipient before any marker. */
+    private static final String RECIPIENT_PREFIX = " to=";
 
-    /** What a message begins with that says whom it is for before it names a channel. */
-    private static final String RECIPIENT = " to=";
+    /** The rest of a longer header is ignored. */
+    private static final int MAX_HEADER_BYTES = 512;
 
-    /** Characters that stand before a message; those behind them say nothing here. */
-    private static final int MOST_HEADER = 512;
+    /** What a marker does. */
+    private enum Role {
+        /** Ends a message, or starts the next one. */
+        BOUNDARY,
+        CHANNEL,
+        CONSTRAIN,
+        /** Ends the header. */
+        BODY,
+        /** Ends the header of a reasoning message. */
+        REASONING_BODY
+    }
 
-    private static final byte[] NOTHING = {};
+    private static final Map<Role, List<String>> MARKERS =
+            Map.of(
+                    Role.BOUNDARY,
+                    List.of(
+                            "<|start|>",
+                            "<|end|>",
+                            "<|call|>",
+                            "<|return|>",
+                            "<|eom|>",
+                            "<|begin|>"),
+                    Role.CHANNEL,
+                    List.of("<|channel|>"),
+                    Role.CONSTRAIN,
+                    List.of("<|constrain|>"),
+                    Role.BODY,
+                    List.of("<|message|>", "<|content|>", "<|tool_calls|>"),
+                    Role.REASONING_BODY,
+                    List.of("<|think|>"));
 
-    private enum Where {
-        /** At the beginning, which may be a header, or text where a grammar allows no header. */
-        BEGINNING,
-        /** Before a message. */
+    private enum State {
+        /** At the start: in a header, or in content if the prompt has already ended the header. */
+        START,
         HEADER,
-        /** In one that is told. */
-        TOLD,
-        /** In a call's arguments. */
-        CALL,
-        /** In thoughts behind what was said, which nobody looks for there. */
-        UNTOLD
+        /** In reasoning or content. */
+        TEXT,
+        /** In a message to a tool, before its first character other than whitespace. */
+        BEFORE_ARGUMENTS,
+        ARGUMENTS,
+        /** After a call's arguments, or in reasoning after content, which the APIs cannot carry. */
+        DROPPED
     }
 
-    private final Vocabulary vocabulary;
-    private final int channel;
-    private final int message;
-    private final int start;
-    private final int constrain;
-    private final int end;
-    private final int call;
+    private final Spelling text;
+    private final List<String> tools;
+    private final Map<Integer, Role> roles = new HashMap<>();
     private final StringBuilder header = new StringBuilder();
-    private final ByteArrayOutputStream beginning = new ByteArrayOutputStream();
-    private Where where = Where.BEGINNING;
-    private boolean thinking;
-    private boolean said;
+    private final StringBuilder output = new StringBuilder();
+    private State state = State.START;
+    private JsonEnd arguments = new JsonEnd();
+    private String tool = "";
+    private boolean inReasoning;
+    private boolean hasContent;
 
-    /** Whether the call that is being written has arguments. */
-    private boolean argued;
-
-    ChannelText(Vocabulary vocabulary) {
-        this.vocabulary = vocabulary;
-        this.channel = ControlTokens.of("<|channel|>", vocabulary);
-        this.message = ControlTokens.of("<|message|>", vocabulary);
-        this.start = ControlTokens.of("<|start|>", vocabulary);
-        this.constrain = ControlTokens.of("<|constrain|>", vocabulary);
-        this.end = ControlTokens.of("<|end|>", vocabulary);
-        this.call = ControlTokens.of("<|call|>", vocabulary);
-    }
-
-    /** Whether a chat template's model answers in channels. */
-    static boolean in(String template) {
-        return template.contains("<|channel|>analysis");
+    /**
+     * @param text detokenizes everything but the markers of this format
+     */
+    ChannelText(Spelling text, Markers markers, List<Tool> tools) {
+        this.text = text;
+        this.tools = tools.stream().map(Tool::name).toList();
+        MARKERS.forEach((role, names) -> names.forEach(name -> roles.put(markers.id(name), role)));
     }
 
     @Override
     public byte[] next(int token) {
-        if (token == message) {
-            return begin();
-        }
-        if (token == end || token == call || token == start) {
-            return end();
-        }
-        if (token == channel || token == constrain) {
-            return head(token == channel ? "<|channel|>" : " ");
-        }
-        byte[] piece = vocabulary.piece(token);
-        return switch (where) {
-            case BEGINNING -> beginning(piece);
-            case HEADER -> head(new String(piece, UTF_8));
-            case TOLD -> piece;
-            case CALL -> {
-                argued |= piece.length > 0;
-                yield piece;
+        switch (roles.get(token)) {
+            case null -> read(new String(text.next(token), ISO_8859_1));
+            case BOUNDARY -> {
+                endMessage();
+                header.setLength(0);
             }
-            case UNTOLD -> NOTHING;
-        };
+            case CHANNEL -> {
+                endMessage();
+                appendHeader("<|channel|>");
+            }
+            case CONSTRAIN -> appendHeader(" ");
+            case BODY -> startBody(false);
+            case REASONING_BODY -> startBody(true);
+        }
+        return drain();
     }
 
-    private byte[] beginning(byte[] piece) {
-        beginning.writeBytes(piece);
-        String text = beginning.toString(UTF_8);
-        if (text.startsWith(RECIPIENT)) {
-            return head(text);
+    /** An end-of-generation token is never passed to {@link #next}, so a message may end here. */
+    @Override
+    public byte[] rest() {
+        if (state == State.START) {
+            output.append(header);
         }
-        if (RECIPIENT.startsWith(text)) {
-            return NOTHING;
-        }
-        where = Where.TOLD;
-        said = true;
-        return beginning.toByteArray();
+        endMessage();
+        return drain();
     }
 
-    private byte[] head(String more) {
-        where = Where.HEADER;
-        if (header.length() < MOST_HEADER) {
+    private void read(String piece) {
+        switch (state) {
+            case START -> start(piece);
+            case HEADER -> appendHeader(piece);
+            case TEXT -> output.append(piece);
+            case BEFORE_ARGUMENTS -> startArguments(piece.stripLeading());
+            case ARGUMENTS -> readArguments(piece);
+            case DROPPED -> {}
+        }
+    }
+
+    private void start(String piece) {
+        String all = header.append(piece).toString();
+        if (all.startsWith(RECIPIENT_PREFIX)) {
+            state = State.HEADER;
+        } else if (!RECIPIENT_PREFIX.startsWith(all)) {
+            output.append(all);
+            header.setLength(0);
+            hasContent = true;
+            state = State.TEXT;
+        }
+    }
+
+    private void appendHeader(String more) {
+        if (header.length() < MAX_HEADER_BYTES) {
             header.append(more);
         }
-        return NOTHING;
     }
 
-    private byte[] begin() {
-        Matcher function = FUNCTION.matcher(header);
-        Matcher named = CHANNEL.matcher(header);
-        boolean calls = function.find();
-        boolean thinks = !calls && named.find() && named.group(1).equals("analysis");
-        String opening;
-        if (thinks) {
-            opening = thinking ? "\n\n" : THOUGHT;
-            where = said ? Where.UNTOLD : Where.TOLD;
+    private void startBody(boolean reasoning) {
+        endMessage();
+        Matcher channel = CHANNEL.matcher(header);
+        boolean analysis = channel.lookingAt() && channel.group(1).equals("analysis");
+        Matcher recipient = RECIPIENT.matcher(header);
+        String name = recipient.find() ? recipient.group(2) : "user";
+        boolean toClient = name.equals("user") || name.equals("assistant");
+        if (!toClient && (recipient.group(1) != null || tools.contains(name))) {
+            tool = name;
+            startContent(State.BEFORE_ARGUMENTS);
+        } else if (reasoning || analysis || !toClient) { // to itself, or to a built-in tool
+            startReasoning();
         } else {
-            opening = (thinking ? THOUGHT_END : "") + (said ? "\n\n" : "");
-            where = calls ? Where.CALL : Where.TOLD;
-            opening += calls ? callOf(function.group(1)) : "";
-            argued = false;
-            said = true;
+            startContent(State.TEXT);
         }
         header.setLength(0);
-        if (where == Where.UNTOLD) {
-            return NOTHING;
+    }
+
+    private void startReasoning() {
+        if (hasContent) {
+            state = State.DROPPED;
+            return;
         }
-        thinking = thinks;
-        return opening.getBytes(UTF_8);
+        output.append(inReasoning ? "\n\n" : THOUGHT);
+        inReasoning = true;
+        state = State.TEXT;
     }
 
-    private static String callOf(String function) {
-        return "<tool_call>\n{\"name\": \"%s\", \"arguments\": ".formatted(function);
+    private void startContent(State next) {
+        output.append(inReasoning ? THOUGHT_END : "").append(hasContent ? "\n\n" : "");
+        inReasoning = false;
+        hasContent = true;
+        state = next;
     }
 
-    private byte[] end() {
-        boolean called = where == Where.CALL;
-        where = Where.HEADER;
-        return called ? ((argued ? "" : "{}") + "}\n</tool_call>").getBytes(UTF_8) : NOTHING;
+    /** A body that is not JSON is left to a {@link CallTranslator}. */
+    private void startArguments(String piece) {
+        if (piece.startsWith("{")) {
+            output.append("<tool_call>\n{\"name\": \"").append(tool).append("\", \"arguments\": ");
+            arguments = new JsonEnd();
+            state = State.ARGUMENTS;
+        } else if (piece.isEmpty()) {
+            return;
+        } else {
+            state = State.TEXT;
+        }
+        read(piece);
+    }
+
+    private void readArguments(String piece) {
+        for (int i = 0; i < piece.length() && state == State.ARGUMENTS; i++) {
+            output.append(piece.charAt(i));
+            if (arguments.closes(piece.charAt(i))) {
+                output.append("}\n</tool_call>");
+                state = State.DROPPED;
+            }
+        }
+    }
+
+    private void endMessage() {
+        if (state == State.BEFORE_ARGUMENTS) {
+            startArguments("{}");
+        }
+        state = State.HEADER;
+    }
+
+    private byte[] drain() {
+        byte[] bytes = output.toString().getBytes(ISO_8859_1);
+        output.setLength(0);
+        return bytes;
     }
 }

@@ -5,7 +5,6 @@ import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.worker.chattemplate.Template;
 import coop.sahkar.worker.chattemplate.TemplateException;
-import coop.sahkar.worker.engine.Vocabulary;
 import java.time.LocalDateTime;
 import java.util.HashMap;
 import java.util.List;
@@ -169,24 +168,16 @@ public final class ChatTemplate {
      *     with calls would forbid it that
      */
     String callGrammar(String open) {
-        boolean own = tools != null && tools.format() != null;
+        boolean own =
+                tools != null
+                        && (tools.format() != null
+                                || thoughts.filter(ThoughtTags::channels).isPresent());
         return own && CallSyntax.allowsText(open) ? "" : callSyntax().complete(open);
     }
 
-    /**
-     * What an answer's tokens stand for, in a chat: with what thoughts are told apart by, and calls
-     * as {@link #callSyntax} has them.
-     *
-     * @param offered what may be called
-     */
-    Spelling spelling(Vocabulary vocabulary, List<Tool> offered) {
-        Spelling answer = thoughts.map(tags -> tags.spelling(vocabulary)).orElse(vocabulary::piece);
-        if (offered.isEmpty()) {
-            return answer;
-        }
-        return tools == null
-                ? ControlTokens.shown(ToolUse.TAGS, vocabulary, answer)
-                : tools.spelling(answer, vocabulary, offered);
+    /** How the template renders tool calls; null if it does not. */
+    @Nullable ToolUse toolUse() {
+        return tools;
     }
 
     /** Whether a text begins with the begin-of-text token's. */

@@ -107,7 +107,9 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         call.onNext(started(request, order, sealed.ticket(), model));
         var text =
                 new TextAssembler(
-                        spelling(request, model), order.stops(), request.getDeliveredBytes());
+                        spelling(request, order, model),
+                        order.stops(),
+                        request.getDeliveredBytes());
         GenerationStart generation =
                 new GenerationStart(
                         sealed,
@@ -194,12 +196,13 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     }
 
     /** What tokens stand for: in chats also those that thoughts and calls are told apart by. */
-    private static Spelling spelling(RunRequest request, HeadHost.HeadModel model) {
+    private static Spelling spelling(RunRequest request, RunOrder order, HeadHost.HeadModel model) {
         return request.getRequest().hasChat()
-                ? model.chatTemplate()
-                        .spelling(
-                                model.vocabulary(),
-                                Conversation.tools(request.getRequest().getChat()))
+                ? ChatSpelling.of(
+                        model.chatTemplate(),
+                        model.vocabulary(),
+                        Conversation.tools(request.getRequest().getChat()),
+                        order.prompt())
                 : model.vocabulary()::piece;
     }
 
@@ -216,7 +219,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
             started.setCallSyntax(template.callSyntax().toWire());
         }
         if (RunOrder.mayThink(request.getRequest())) {
-            template.thoughts()
+            ThoughtTags.of(template, model.vocabulary())
                     .map(tags -> tags.behind(order.prompt(), model.vocabulary()))
                     .ifPresent(started::setThoughts);
         }

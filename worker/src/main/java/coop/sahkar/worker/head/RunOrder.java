@@ -184,7 +184,7 @@ record RunOrder(
             LocalDateTime now,
             boolean answerNext)
             throws Rejected {
-        TypedTokens typed = new TypedTokens(model.vocabulary());
+        TypedTokens typed = TypedTokens.of(model);
         ChatTemplate.Rendered written = written(request, model, now, answerNext, typed);
         return typed.tokenize(written.text(), !written.startsWithBos());
     }
@@ -203,7 +203,12 @@ record RunOrder(
         List<ChatTurn> before = begun ? turns.subList(0, turns.size() - 1) : turns;
         String beginning = begun ? turns.getLast().content() : "";
         return switch (model.chatTemplate()
-                .render(before, said.tools(), answerNext || begun, now, said.values())) {
+                .render(
+                        before,
+                        typed.marked(said.tools()),
+                        answerNext || begun,
+                        now,
+                        typed.marked(said.values()))) {
             case ChatTemplate.Refused refused -> throw new Rejected(refused.problem());
             case ChatTemplate.Rendered(String text, boolean startsWithBos) ->
                     new ChatTemplate.Rendered(
@@ -227,7 +232,7 @@ record RunOrder(
             LocalDateTime now,
             boolean answerNext)
             throws Rejected {
-        TypedTokens typed = new TypedTokens(model.vocabulary());
+        TypedTokens typed = TypedTokens.of(model);
         return TypedTokens.plain(written(request, model, now, answerNext, typed).text());
     }
 

@@ -131,6 +131,11 @@ final class TemplateValues {
         return Template.json(value, Limits.MAX_PROMPT_BYTES);
     }
 
+    /** Writes a value from {@link #parsed} as JSON again, without the templates' size limit. */
+    static String reserialized(Object value) {
+        return JSON.writeValueAsString(value);
+    }
+
     /** A piece of a text as it stands between the quotation marks of JSON. */
     static String escaped(String text) {
         String quoted = json(text);

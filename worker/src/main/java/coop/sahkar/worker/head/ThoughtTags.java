@@ -4,65 +4,83 @@ import coop.sahkar.proto.v1.ThoughtMarks;
 import coop.sahkar.worker.engine.Vocabulary;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
 /**
- * What a model writes around the thoughts that come before its answer.
+ * The tags around the reasoning that precedes a model's content.
  *
- * @param begin stands before them
- * @param end stands behind them
- * @param channels whether it writes them in a channel of their own, and {@link ChannelText} puts
- *     these tags there
+ * @param contentHeader for a model that writes messages with headers, what starts a message of
+ *     content; {@link ChannelText} then inserts the tags. Empty for other models.
  */
-record ThoughtTags(String begin, String end, boolean channels) {
-    private static final ThoughtTags CHANNELS =
-            new ThoughtTags(ChannelText.THOUGHT, ChannelText.THOUGHT_END, true);
+record ThoughtTags(String begin, String end, String contentHeader) {
+    static final ThoughtTags GEMMA = new ThoughtTags("<|channel>thought", "<channel|>");
 
     private static final List<ThoughtTags> KNOWN =
             List.of(
                     new ThoughtTags("<think>", "</think>"),
                     new ThoughtTags("<seed:think>", "</seed:think>"),
+                    new ThoughtTags("<mm:think>", "</mm:think>"),
                     new ThoughtTags("[THINK]", "[/THINK]"),
-                    new ThoughtTags("<|channel>thought", "<channel|>"),
-                    new ThoughtTags("<|START_THINKING|>", "<|END_THINKING|>"));
+                    GEMMA,
+                    new ThoughtTags("<|START_THINKING|>", "<|END_THINKING|>"),
+                    new ThoughtTags("<|inner_prefix|>", "<|inner_suffix|>"));
+
+    /** The reasoning header in a template, and the content header of that format. */
+    private static final List<Map.Entry<String, String>> HEADERS =
+            List.of(
+                    Map.entry("<|channel|>analysis", "<|channel|>final<|message|>"), // Harmony
+                    Map.entry(" to=self<|message|>", " to=user<|message|>"), // Muse
+                    Map.entry("<|begin|>assistant<|think|>", "<|content|>")); // Solar Open
 
     /** Tokens at a prompt's end in which its last tag is looked for. */
     private static final int LAST_TOKENS = 16;
 
     private ThoughtTags(String begin, String end) {
-        this(begin, end, false);
+        this(begin, end, "");
     }
 
     /** Those that a chat template knows. */
     static Optional<ThoughtTags> in(String template) {
-        if (ChannelText.in(template)) {
-            return Optional.of(CHANNELS);
-        }
-        return KNOWN.stream().filter(tags -> template.contains(tags.end)).findFirst();
+        return HEADERS.stream()
+                .filter(headers -> template.contains(headers.getKey()))
+                .map(headers ->
+                        new ThoughtTags(
+                                ChannelText.THOUGHT, ChannelText.THOUGHT_END, headers.getValue()))
+                .findFirst()
+                .or(() -> KNOWN.stream().filter(tags -> template.contains(tags.end)).findFirst());
+    }
+
+    /** The tags in a model's template, or else those in its vocabulary. */
+    static Optional<ThoughtTags> of(ChatTemplate template, Vocabulary vocabulary) {
+        return template.thoughts()
+                .or(() ->
+                        KNOWN.stream()
+                                .filter(tags -> vocabulary.markers().contains(tags.end))
+                                .findFirst());
+    }
+
+    /** Whether the model writes messages with headers. */
+    boolean channels() {
+        return !contentHeader.isEmpty();
     }
 
     /** How thoughts are told from the answer to a prompt, which may end within them. */
     ThoughtMarks behind(int[] prompt, Vocabulary vocabulary) {
-        Spelling shown = shown(vocabulary);
-        StringBuilder last = new StringBuilder();
-        for (int i = Math.max(0, prompt.length - LAST_TOKENS); i < prompt.length; i++) {
-            last.append(new String(shown.next(prompt[i]), StandardCharsets.UTF_8));
-        }
         return ThoughtMarks.newBuilder()
                 .setBegin(begin)
                 .setEnd(end)
-                .setBegun(last.toString().stripTrailing().endsWith(begin))
+                .setBegun(isOpen(prompt, vocabulary))
                 .build();
     }
 
-    /** What an answer's tokens stand for, with these tags in its text. */
-    Spelling spelling(Vocabulary vocabulary) {
-        return channels ? new ChannelText(vocabulary) : shown(vocabulary);
-    }
-
-    /** With a text for tags that are control tokens. */
-    private Spelling shown(Vocabulary vocabulary) {
-        return ControlTokens.shown(begin + end, vocabulary, vocabulary::piece);
+    /** Whether the prompt ends with the opening tag. */
+    boolean isOpen(int[] prompt, Vocabulary vocabulary) {
+        StringBuilder last = new StringBuilder();
+        for (int i = Math.max(0, prompt.length - LAST_TOKENS); i < prompt.length; i++) {
+            last.append(new String(vocabulary.written(prompt[i]), StandardCharsets.UTF_8));
+        }
+        return last.toString().stripTrailing().endsWith(begin);
     }
 
     /**
@@ -71,8 +89,8 @@ record ThoughtTags(String begin, String end, boolean channels) {
      * @param prompt as the chat template writes it; some have begun to think at its end
      */
     String beforeAnswer(String prompt) {
-        if (channels) {
-            return ChannelText.ANSWER;
+        if (channels()) {
+            return contentHeader;
         }
         return prompt.stripTrailing().endsWith(begin) ? end + "\n\n" : "";
     }

@@ -41,8 +41,8 @@ final class ToolProbe {
 
     /** As {@link ChannelText} reads it, which writes it between tags. */
     private static final String CHANNELLED =
-            "to=functions\\.probe_tool<\\|channel\\|>commentary json<\\|message\\|>"
-                    + "\\{\\s*\"probe_key\"\\s*:\\s*\"probe-of-value\"\\s*\\}<\\|call\\|>";
+            "to=functions\\.probe_tool.{0,64}<\\|message\\|>"
+                    + "\\{\\s*\"probe_key\"\\s*:\\s*\"probe-of-value\"\\s*\\}";
 
     /** What a call looks like that needs no {@link CallFormat}; the first that is found counts. */
     private static final Map<CallSyntax, Pattern> CALLS =

@@ -1,8 +1,6 @@
 package coop.sahkar.worker.head;
 
 import coop.sahkar.proto.CallSyntax;
-import coop.sahkar.worker.engine.Vocabulary;
-import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -20,15 +18,4 @@ record ToolUse(
         @Nullable CallFormat format,
         TemplateValues.Calls calls,
         boolean offers,
-        String example) {
-    /** What calls stand between in {@link CallSyntax#TAGGED}. */
-    static final String TAGS = "<tool_call></tool_call>";
-
-    /** An answer's text with the calls in it as {@code syntax} has them. */
-    Spelling spelling(Spelling answer, Vocabulary vocabulary, List<Tool> tools) {
-        return format == null
-                ? ControlTokens.shown(TAGS, vocabulary, answer)
-                : new CallTranslator(
-                        ControlTokens.shown(example, vocabulary, answer), format, tools);
-    }
-}
+        String example) {}

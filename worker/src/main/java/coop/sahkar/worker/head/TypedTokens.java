@@ -1,96 +1,192 @@
 package coop.sahkar.worker.head;
 
+import coop.sahkar.worker.engine.Markers;
 import coop.sahkar.worker.engine.Vocabulary;
+import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.HashMap;
+import java.util.BitSet;
+import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
-import java.util.regex.Matcher;
+import java.util.Optional;
 import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Keeps the text of control tokens that stands in a message from being read as those tokens: there
- * it is what somebody wrote about. It is marked before the chat template puts the message between
- * control tokens of its own, and cut into tokens by itself. For one conversation.
+ * Keeps client text that spells one of the model's {@link Markers} from becoming that token.
+ *
+ * <p>{@code parse_special} cannot do this, because llama.cpp matches USER_DEFINED tokens
+ * regardless. Instead, a separator is inserted into each marker before the chat template is
+ * rendered, and the prompt is tokenized in parts, split at the separators. The template does not
+ * recognize such a marker either.
  */
 final class TypedTokens {
-    // Unicode keeps these from ever being characters.
-    private static final char BEGIN = '\uFDD0';
-    private static final char END = '\uFDD1';
-    private static final Pattern MARKS = Pattern.compile("[" + BEGIN + END + "]");
+    /** A Unicode noncharacter. */
+    private static final String SEPARATOR = "\uFDD0";
 
-    /** What control tokens look like in all vocabularies in use. */
-    static final Pattern LIKELY = Pattern.compile("<[^<>\\s]{1,64}>|\\[[^\\[\\]\\s]{1,64}\\]");
+    /** The separator as a template prints it with {@code repr} or {@code ensure_ascii}. */
+    private static final String ESCAPED_SEPARATOR = "\\ufdd0";
+
+    private static final Pattern SEPARATORS =
+            Pattern.compile(SEPARATOR + "|" + Pattern.quote(ESCAPED_SEPARATOR));
 
     private final Vocabulary vocabulary;
-    private final Map<String, Boolean> known = new HashMap<>();
+    private final Markers markers;
+    private final Optional<ThoughtTags> reasoning;
 
-    TypedTokens(Vocabulary vocabulary) {
+    TypedTokens(Vocabulary vocabulary, Optional<ThoughtTags> reasoning) {
         this.vocabulary = vocabulary;
+        this.markers = vocabulary.markers();
+        this.reasoning = reasoning;
     }
 
-    /** A message with the text of control tokens marked. */
+    static TypedTokens of(HeadHost.HeadModel model) {
+        Vocabulary vocabulary = model.vocabulary();
+        return new TypedTokens(vocabulary, ThoughtTags.of(model.chatTemplate(), vocabulary));
+    }
+
+    /** Escapes the markers in a message. Call ids never reach the prompt. */
     ChatTurn marked(ChatTurn turn) {
         return new ChatTurn(
                 turn.role(),
-                marked(turn.content()),
-                turn.calls().stream()
-                        .map(call ->
-                                new ChatTurn.Call(call.id(), call.name(), marked(call.arguments())))
-                        .toList(),
+                turn.role().equals("assistant")
+                        ? escapeAssistant(turn.content())
+                        : escape(turn.content()),
+                turn.calls().stream().map(this::marked).toList(),
                 turn.callId(),
-                marked(turn.thought()));
+                escape(turn.thought()));
     }
 
-    private String marked(String said) {
-        String content = MARKS.matcher(said).replaceAll("\uFFFD");
-        return LIKELY.matcher(content)
-                .replaceAll(found ->
-                        Matcher.quoteReplacement(
-                                isControl(found.group())
-                                        ? BEGIN + found.group() + END
-                                        : found.group()));
+    private ChatTurn.Call marked(ChatTurn.Call call) {
+        return new ChatTurn.Call(call.id(), escape(call.name()), escapeJson(call.arguments()));
     }
 
-    /** A text without the marks. */
-    static String plain(String text) {
-        return MARKS.matcher(text).replaceAll("");
+    /** Escapes the markers in tool definitions. */
+    List<Tool> marked(List<Tool> tools) {
+        return tools.stream()
+                .map(tool ->
+                        new Tool(
+                                escape(tool.name()),
+                                escape(tool.description()),
+                                escapeJson(tool.parameters())))
+                .toList();
     }
 
-    private boolean isControl(String text) {
-        return known.computeIfAbsent(
-                text, _ -> ControlTokens.of(text, vocabulary) != ControlTokens.NONE);
+    /** Escapes the markers in the keys and values of a JSON object, such as template variables. */
+    Map<String, Object> marked(Map<?, ?> object) {
+        Map<String, Object> escaped = new LinkedHashMap<>();
+        object.forEach((key, value) -> escaped.put(escape(key.toString()), escapeValue(value)));
+        return escaped;
     }
 
     /**
-     * The tokens of a whole conversation.
-     *
-     * @param text as the template made it of marked messages
-     * @param addSpecial whether the begin-of-text token is to stand in front
+     * Tags around leading reasoning stay markers: clients resend the model's output that way, and
+     * templates look for the tags to drop old reasoning.
      */
-    int[] tokenize(String text, boolean addSpecial) {
-        int begin = text.indexOf(BEGIN);
-        if (begin < 0) {
-            return vocabulary.tokenize(text, addSpecial, true);
+    private String escapeAssistant(String content) {
+        ThoughtTags tags = reasoning.orElse(null);
+        if (tags == null || !content.stripLeading().startsWith(tags.begin())) {
+            return escape(content);
         }
-        int[] all = vocabulary.tokenize(text.substring(0, begin), addSpecial, true);
-        while (begin >= 0) {
-            int end = text.indexOf(END, begin);
-            if (end < 0) { // the template cut the message off
-                return joined(all, vocabulary.tokenize(text.substring(begin + 1), false, false));
-            }
-            int next = text.indexOf(BEGIN, end);
-            String typed = text.substring(begin + 1, end);
-            String behind = text.substring(end + 1, next < 0 ? text.length() : next);
-            all = joined(all, vocabulary.tokenize(typed, false, false));
-            all = joined(all, vocabulary.tokenize(behind, false, true));
-            begin = next;
+        int start = content.indexOf(tags.begin()) + tags.begin().length();
+        int end = content.indexOf(tags.end(), start);
+        if (end < 0) {
+            return content.substring(0, start) + escape(content.substring(start));
         }
-        return all;
+        return content.substring(0, start)
+                + escape(content.substring(start, end))
+                + tags.end()
+                + escape(content.substring(end + tags.end().length()));
     }
 
-    private static int[] joined(int[] one, int[] other) {
-        int[] both = Arrays.copyOf(one, one.length + other.length);
-        System.arraycopy(other, 0, both, one.length, other.length);
-        return both;
+    /** Templates get JSON parsed, so markers that are written with JSON escapes count too. */
+    private String escapeJson(String json) {
+        if (TemplateValues.parsed(json) instanceof Map<?, ?> object) {
+            Map<String, Object> escaped = marked(object);
+            if (!escaped.equals(object)) {
+                return TemplateValues.reserialized(escaped);
+            }
+        }
+        return escape(json);
+    }
+
+    private @Nullable Object escapeValue(@Nullable Object value) {
+        return switch (value) {
+            case String text -> escape(text);
+            case Map<?, ?> object -> marked(object);
+            case List<?> array -> {
+                List<@Nullable Object> escaped = new ArrayList<>();
+                array.forEach(item -> escaped.add(escapeValue(item)));
+                yield escaped;
+            }
+            case null, default -> value;
+        };
+    }
+
+    private String escape(String typed) {
+        String text =
+                typed.replace(SEPARATOR, "\uFFFD")
+                        .replace(ESCAPED_SEPARATOR, "\\ufdd" + SEPARATOR + "0");
+        BitSet splits = new BitSet();
+        markers.find(text, (marker, start) -> splits.set(start + splitIndex(marker.text())));
+        StringBuilder escaped = new StringBuilder();
+        int from = 0;
+        for (int at = splits.nextSetBit(0); at >= 0; at = splits.nextSetBit(at + 1)) {
+            escaped.append(text, from, at).append(SEPARATOR);
+            from = at;
+        }
+        return escaped.append(text, from, text.length()).toString();
+    }
+
+    /** Prefers the end of the first word, where pre-tokenizers split ordinary text anyway. */
+    private static int splitIndex(String marker) {
+        for (int i = 1; i < marker.length(); i++) {
+            if (Character.isLetter(marker.charAt(i - 1)) && !Character.isLetter(marker.charAt(i))) {
+                return i;
+            }
+        }
+        return marker.offsetByCodePoints(0, 1);
+    }
+
+    /** Removes the separators from a rendered prompt. */
+    static String plain(String prompt) {
+        return SEPARATORS.matcher(prompt).replaceAll("");
+    }
+
+    /**
+     * Tokenizes a prompt that was rendered from escaped messages.
+     *
+     * @param addSpecial whether to prepend BOS, if the model uses it
+     */
+    int[] tokenize(String prompt, boolean addSpecial) {
+        String[] parts = SEPARATORS.split(prompt, -1);
+        IntStream.Builder tokens = IntStream.builder();
+        IntStream.of(vocabulary.tokenize(parts[0], addSpecial, true)).forEach(tokens);
+        int[] padding = parts.length > 1 ? padding() : new int[0];
+        for (int i = 1; i < parts.length; i++) {
+            IntStream.of(continuation(parts[i], padding)).forEach(tokens);
+        }
+        return tokens.build().toArray();
+    }
+
+    /**
+     * The separator's tokens if the tokenizer prepends a space, as SentencePiece does; else none.
+     */
+    private int[] padding() {
+        int[] tokens = vocabulary.tokenize(SEPARATOR, false, false);
+        byte[] first = tokens.length == 0 ? new byte[0] : vocabulary.piece(tokens[0]);
+        return first.length > 0 && first[0] == ' ' ? tokens : new int[0];
+    }
+
+    /** Tokenizes a part without a prepended space: the padding takes it, and is dropped. */
+    private int[] continuation(String part, int[] padding) {
+        if (padding.length > 0) {
+            int[] padded = vocabulary.tokenize(SEPARATOR + part, false, true);
+            if (Arrays.equals(Arrays.copyOf(padded, padding.length), padding)) {
+                return Arrays.copyOfRange(padded, padding.length, padded.length);
+            }
+        }
+        return vocabulary.tokenize(part, false, true);
     }
 }

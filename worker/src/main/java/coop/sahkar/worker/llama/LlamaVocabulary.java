@@ -4,15 +4,19 @@ import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import coop.sahkar.worker.engine.Markers;
 import coop.sahkar.worker.engine.Vocabulary;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
 
 /** The tokens of a loaded model, through llama.cpp's own tokenizer. Closed with its model. */
 public final class LlamaVocabulary implements Vocabulary {
@@ -27,10 +31,18 @@ public final class LlamaVocabulary implements Vocabulary {
 
     private static final long TOKENIZER_STACK_BYTES = 64L << 20;
 
+    // enum llama_token_attr
+    private static final int UNKNOWN = 1;
+    private static final int CONTROL = 1 << 3;
+    private static final int USER_DEFINED = 1 << 4;
+
     private final ModelCalls calls;
     private final MemorySegment handle;
     private final int size;
     private final AtomicReferenceArray<byte[]> pieces;
+
+    /** Read on first use, because only heads need them. Guarded by this. */
+    private @Nullable Markers markers;
 
     LlamaVocabulary(ModelCalls calls, MemorySegment handle) {
         this.calls = calls;
@@ -143,6 +155,27 @@ public final class LlamaVocabulary implements Vocabulary {
             }
             return buffer.asSlice(0, length).toArray(JAVA_BYTE);
         }
+    }
+
+    @Override
+    public synchronized Markers markers() {
+        if (markers == null) {
+            markers = new Markers(specialTokens());
+        }
+        return markers;
+    }
+
+    private List<Markers.SpecialToken> specialTokens() {
+        List<Markers.SpecialToken> special = new ArrayList<>();
+        for (int token = 0; token < size; token++) {
+            int attributes = calls.attributes(handle, token);
+            boolean control = (attributes & (CONTROL | UNKNOWN)) != 0;
+            if (control || (attributes & USER_DEFINED) != 0) {
+                String text = new String(readPiece(token, true), UTF_8);
+                special.add(new Markers.SpecialToken(token, text, control));
+            }
+        }
+        return special;
     }
 
     @Override

@@ -24,6 +24,7 @@ final class ModelCalls {
     private final MethodHandle vocabularyType;
     private final MethodHandle tokenCount;
     private final MethodHandle endsGeneration;
+    private final MethodHandle attributes;
     private final MethodHandle tokenize;
     private final MethodHandle piece;
 
@@ -40,6 +41,7 @@ final class ModelCalls {
         vocabularyType = symbols.of("llama_vocab_type", JAVA_INT, ADDRESS);
         tokenCount = symbols.of("llama_vocab_n_tokens", JAVA_INT, ADDRESS);
         endsGeneration = symbols.of("llama_vocab_is_eog", JAVA_BOOLEAN, ADDRESS, JAVA_INT);
+        attributes = symbols.of("llama_vocab_get_attr", JAVA_INT, ADDRESS, JAVA_INT);
         tokenize =
                 symbols.of(
                         "llama_tokenize",
@@ -135,6 +137,15 @@ final class ModelCalls {
     boolean endsGeneration(MemorySegment vocabulary, int token) {
         try {
             return (boolean) endsGeneration.invokeExact(vocabulary, token);
+        } catch (Throwable t) {
+            throw Symbols.broken(t);
+        }
+    }
+
+    /** The token's {@code llama_token_attr} bits, after the loader's overrides. */
+    int attributes(MemorySegment vocabulary, int token) {
+        try {
+            return (int) attributes.invokeExact(vocabulary, token);
         } catch (Throwable t) {
             throw Symbols.broken(t);
         }

@@ -101,6 +101,9 @@ final class CallTranslatorTest {
                 "LIST => <tool_calls>[~ {\"name\": \"ping\", \"arguments\": {}},~ {\"name\": \"ping\", \"arguments\": {}}~]</tool_calls> Ok"
                         + " =>  Ok/ping {}/ping {}",
                 "LIST => <|START_ACTION|>[~ {\"tool_call_id\": \"0\", \"tool_name\": \"ping\", \"parameters\": {}}~]<|END_ACTION|> => /ping {}",
+                "LIST => <|tool_call|>[{\"name\": \"ping\", \"arguments\": {}, \"id\": \"1\"}, {\"name\": \"ping\", \"arguments\": {}}]"
+                        + "<|/tool_call|> => /ping {}/ping {}",
+                "FUNCTION_JSON => So.<function=weather>{\"days\": 1}</function> => So./weather {\"days\": 1}",
                 "GEMMA => <|tool_call>call:weather{city:<|\"|>\"Pune\", it's~so<|\"|>,more:{a:[1,true],b:<|\"|><|\"|>}}<tool_call|>"
                         + " => /weather {\"city\": \"\\\"Pune\\\", it's\\nso\", \"more\": {\"a\": [1, true], \"b\": \"\"}}",
                 "PYTHON => <|tool_call_start|>[weather(city='it's \\'so\\' \\d', days=-1, more={\"a\": None}), ping()]<|tool_call_end|>Ok"

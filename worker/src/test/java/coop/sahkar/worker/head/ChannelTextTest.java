@@ -1,6 +1,5 @@
 package coop.sahkar.worker.head;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.CallReader;
@@ -8,64 +7,19 @@ import coop.sahkar.proto.CallRules;
 import coop.sahkar.proto.CallSyntax;
 import coop.sahkar.proto.CalledFunctions;
 import coop.sahkar.worker.engine.Vocabulary;
+import coop.sahkar.worker.llama.TestVocabularies;
 import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
 
-/** Each character is a token here, and each marker one that llama.cpp gives a text, or none. */
 final class ChannelTextTest {
-    private static final List<String> MARKERS =
-            List.of(
-                    "<|start|>",
-                    "<|channel|>",
-                    "<|message|>",
-                    "<|constrain|>",
-                    "<|end|>",
-                    "<|call|>",
-                    "<|return|>");
-
-    private static final int FIRST = 0x10000;
-
-    private static final Vocabulary VOCABULARY =
-            new Vocabulary() {
-                @Override
-                public int size() {
-                    return FIRST + MARKERS.size();
-                }
-
-                @Override
-                public int[] tokenize(String text, boolean addSpecial, boolean parseSpecial) {
-                    String read = text;
-                    for (int i = 0; parseSpecial && i < MARKERS.size(); i++) {
-                        read = read.replace(MARKERS.get(i), Character.toString(FIRST + i));
-                    }
-                    return read.codePoints().toArray();
-                }
-
-                @Override
-                public byte[] piece(int token) {
-                    if (token < FIRST) {
-                        return Character.toString(token).getBytes(UTF_8);
-                    }
-                    return token - FIRST < 4
-                            ? MARKERS.get(token - FIRST).getBytes(UTF_8)
-                            : new byte[0];
-                }
-
-                @Override
-                public boolean endsGeneration(int token) {
-                    return token >= FIRST + 5;
-                }
-            };
+    private static final Vocabulary HARMONY =
+            TestVocabularies.bytePairs(TestVocabularies.HARMONY, List.of());
+    private static final List<Tool> TOOLS = List.of(new Tool("home/weather.now", "", ""));
+    private static final String NEXT = "<|end|><|start|>assistant";
 
     private static String text(String answer) {
-        ThoughtTags tags = ThoughtTags.in("…<|channel|>analysis<|message|>…").orElseThrow();
-        TextAssembler text = new TextAssembler(tags.spelling(VOCABULARY), List.of(), 0);
-        StringBuilder all = new StringBuilder();
-        for (int token : VOCABULARY.tokenize(answer, false, true)) {
-            all.append(text.accept(token));
-        }
-        return all.append(text.finish()).toString();
+        return Responses.text("<|channel|>analysis<|message|>", HARMONY, TOOLS, "", answer);
     }
 
     @Test
@@ -136,10 +90,44 @@ final class ChannelTextTest {
     }
 
     @Test
-    void aMarkerThatAUserTypesIsText() {
-        TypedTokens typed = new TypedTokens(VOCABULARY);
-        String said = typed.marked(new ChatTurn("user", "What is <|channel|>?")).content();
-        assertThat(typed.tokenize(said, false))
-                .isEqualTo(VOCABULARY.tokenize("What is <|channel|>?", false, false));
+    void theLastChannelInAHeaderCounts() {
+        assertThat(
+                        text(
+                                "<|channel|>commentary to=assistant<|channel|>analysis<|message|>Hm."
+                                        + NEXT
+                                        + "<|channel|>commentary<|channel|>final <|constrain|>json<|message|>{}"))
+                .isEqualTo("<think>Hm.</think>{}");
+    }
+
+    @Test
+    void aMessageToABuiltInToolIsReasoning() {
+        assertThat(text("<|channel|>commentary to=browser.search<|message|>{\"q\": 1}<|call|>"))
+                .isEqualTo("<think>{\"q\": 1}");
+    }
+
+    @Test
+    void aCallAfterAPreambleIsCompleteBeforeTheEndToken() {
+        String preamble = "<|channel|>commentary<|message|>I look." + NEXT;
+        String header = "<|channel|>analysis to=home/weather.now code<|message|>";
+        assertThat(text(preamble + header + " {\"a\": \"}\"}\n<|call|>"))
+                .isEqualTo(
+                        "I look.\n\n<tool_call>\n{\"name\": \"home/weather.now\", \"arguments\": {\"a\": \"}\"}}\n</tool_call>");
+        assertThat(text(header + "{\"a\": {}")).as("cut off").endsWith("\"arguments\": {\"a\": {}");
+    }
+
+    @Test
+    void textThatMightHaveStartedAHeaderIsNotLost() {
+        assertThat(text(" to")).isEqualTo(" to");
+    }
+
+    @Test
+    void museAddressesItselfAndTheUser() {
+        Vocabulary muse =
+                TestVocabularies.bytePairs(
+                        List.of("<s>", "<|eot|>", "<|start|>", "<|message|>", "<|eom|>"),
+                        List.of());
+        String response = " to=self<|message|>Hm.<|eom|><|start|>assistant to=user<|message|>Rain.";
+        assertThat(Responses.text(" to=self<|message|>", muse, List.of(), "", response))
+                .isEqualTo("<think>Hm.</think>Rain.");
     }
 }

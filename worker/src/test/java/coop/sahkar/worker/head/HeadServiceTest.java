@@ -64,14 +64,13 @@ final class HeadServiceTest {
 
     /** The engine's place: keeps what it is given, and does what the test says. */
     private static final class Model implements HeadHost.HeadModel {
-        final ByteVocabulary bytes = new ByteVocabulary();
         final BlockingQueue<GenerationStart> started = new LinkedBlockingQueue<>();
         final List<SessionId> cancelled = new CopyOnWriteArrayList<>();
         volatile boolean full;
 
         @Override
         public Vocabulary vocabulary() {
-            return bytes;
+            return ByteVocabulary.INSTANCE;
         }
 
         @Override

@@ -3,7 +3,6 @@ package coop.sahkar.worker.head;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.worker.engine.Vocabulary;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -14,29 +13,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 final class TextAssemblerTest {
     private static final String ALPHABET = "ab\u00e9\u20ac\ud83d\ude00x\u0939 ";
-
-    /** Tokens 0, 1, 2 and so on are the pieces, in order. */
-    private record Pieces(List<byte[]> pieces) implements Vocabulary {
-        @Override
-        public int size() {
-            return pieces.size();
-        }
-
-        @Override
-        public int[] tokenize(String text, boolean addSpecial, boolean parseSpecial) {
-            return new int[0];
-        }
-
-        @Override
-        public byte[] piece(int token) {
-            return pieces.get(token);
-        }
-
-        @Override
-        public boolean endsGeneration(int token) {
-            return false;
-        }
-    }
 
     private static List<byte[]> split(byte[] bytes, Random random) {
         List<byte[]> pieces = new ArrayList<>();
@@ -89,7 +65,7 @@ final class TextAssemblerTest {
             String expected = cut(text, stops);
             List<byte[]> pieces = split(text.getBytes(UTF_8), random);
             StringBuilder shown = new StringBuilder();
-            TextAssembler assembler = new TextAssembler(new Pieces(pieces), stops, 0);
+            TextAssembler assembler = new TextAssembler(pieces::get, stops, 0);
             for (int token = 0; token < pieces.size() && !assembler.stopped(); token++) {
                 String delta = assembler.accept(token);
                 assertThat(delta).doesNotContain("\ufffd");
@@ -113,7 +89,7 @@ final class TextAssemblerTest {
 
     private static String resumed(List<byte[]> pieces, List<String> stops, String delivered) {
         TextAssembler assembler =
-                new TextAssembler(new Pieces(pieces), stops, delivered.getBytes(UTF_8).length);
+                new TextAssembler(pieces::get, stops, delivered.getBytes(UTF_8).length);
         StringBuilder shown = new StringBuilder();
         for (int token = 0; token < pieces.size(); token++) {
             shown.append(assembler.accept(token));
@@ -152,7 +128,7 @@ final class TextAssemblerTest {
     void aStopAcrossTokensIsNeverShownNotEvenItsBeginning() {
         List<byte[]> pieces =
                 List.of("Hi <".getBytes(UTF_8), "|en".getBytes(UTF_8), "d|> more".getBytes(UTF_8));
-        TextAssembler assembler = new TextAssembler(new Pieces(pieces), List.of("<|end|>"), 0);
+        TextAssembler assembler = new TextAssembler(pieces::get, List.of("<|end|>"), 0);
         assertThat(assembler.accept(0)).isEqualTo("Hi ");
         assertThat(assembler.accept(1)).isEmpty();
         assertThat(assembler.stopped()).isFalse();
@@ -164,7 +140,7 @@ final class TextAssemblerTest {
     @Test
     void whatOnlyLookedLikeAStopIsShownAfterAll() {
         List<byte[]> pieces = List.of("aaa".getBytes(UTF_8), "ac".getBytes(UTF_8));
-        TextAssembler assembler = new TextAssembler(new Pieces(pieces), List.of("aab!"), 0);
+        TextAssembler assembler = new TextAssembler(pieces::get, List.of("aab!"), 0);
         assertThat(assembler.accept(0)).isEqualTo("a");
         assertThat(assembler.accept(1)).isEqualTo("aaac");
     }
@@ -172,7 +148,7 @@ final class TextAssemblerTest {
     @Test
     void anUnfinishedCharacterIsReplacedAtTheEndOnly() {
         List<byte[]> pieces = List.of(new byte[] {'a', (byte) 0xE2}, new byte[] {(byte) 0x82});
-        TextAssembler assembler = new TextAssembler(new Pieces(pieces), List.of(), 0);
+        TextAssembler assembler = new TextAssembler(pieces::get, List.of(), 0);
         assertThat(assembler.accept(0)).isEqualTo("a");
         assertThat(assembler.accept(1)).isEmpty();
         assertThat(assembler.finish()).isEqualTo("\ufffd");

@@ -1,51 +1,24 @@
 package coop.sahkar.worker.head;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.v1.ThoughtMarks;
 import coop.sahkar.worker.engine.Vocabulary;
+import coop.sahkar.worker.llama.TestVocabularies;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 
-/** Here each character is a token, and each of {@link #CONTROLS} a control token, from 1 on. */
 final class ThoughtTagsTest {
-    private static final List<String> CONTROLS = List.of("[THINK]", "<|channel>", "<tool_call>");
-
-    private static final Vocabulary LETTERS =
-            new Vocabulary() {
-                @Override
-                public int size() {
-                    return 0x10000;
-                }
-
-                @Override
-                public int[] tokenize(String text, boolean addSpecial, boolean parseSpecial) {
-                    String read = text;
-                    for (int i = 0; parseSpecial && i < CONTROLS.size(); i++) {
-                        read = read.replace(CONTROLS.get(i), Character.toString(i + 1));
-                    }
-                    return read.chars().toArray();
-                }
-
-                @Override
-                public byte[] piece(int token) {
-                    return token <= CONTROLS.size()
-                            ? new byte[0]
-                            : Character.toString(token).getBytes(UTF_8);
-                }
-
-                @Override
-                public boolean endsGeneration(int token) {
-                    return token == 0;
-                }
-            };
+    private static final Vocabulary VOCABULARY =
+            TestVocabularies.bytePairs(
+                    List.of("<s>", "</s>", "[THINK]", "[/THINK]", "[/INST]"),
+                    List.of("<think>", "</think>", "<|channel>", "<channel|>"));
 
     private static ThoughtMarks marks(String template, String prompt) {
         return ThoughtTags.in(template)
                 .orElseThrow()
-                .behind(LETTERS.tokenize(prompt, false, true), LETTERS);
+                .behind(VOCABULARY.tokenize(prompt, false, true), VOCABULARY);
     }
 
     @Test
@@ -61,28 +34,15 @@ final class ThoughtTagsTest {
         assertThat(marks("</think>", "assistant\n<think>\n").getBegun()).isTrue();
         assertThat(marks("</think>", "<think>\n\n</think>\n\n").getBegun()).isFalse();
         assertThat(marks("[/THINK]", "a[THINK]").getBegun()).isTrue();
+        assertThat(marks("[/THINK]", "a[THINK][/INST]").getBegun()).isFalse();
+        assertThat(marks("<channel|>", "model\n<|channel>thought\n").getBegun()).isTrue();
     }
 
     @Test
-    void tagsThatAreControlTokensHaveAText() {
-        Spelling shown = ThoughtTags.in("[/THINK]").orElseThrow().spelling(LETTERS);
-        assertThat(shown.next(1)).asString(UTF_8).isEqualTo("[THINK]");
-        assertThat(shown.next('a')).asString(UTF_8).isEqualTo("a");
-        String channel = "<|channel>thought Hm <channel|>";
-        assertThat(marks(channel, "model\n" + channel.substring(0, 17) + "\n").getBegun()).isTrue();
-        assertThat(ThoughtTags.in(channel).orElseThrow().spelling(LETTERS).next(2))
-                .asString(UTF_8)
-                .isEqualTo("<|channel>");
-    }
-
-    @Test
-    void aControlTokenThatBeginsACallHasATextWhereFunctionsAreOffered() {
+    void theVocabularyNamesTagsThatTheTemplateLacks() {
         ChatTemplate template = ChatTemplate.of("{{ messages }}", "", "");
-        List<Tool> offered = List.of(new Tool("add", "", ""));
-        assertThat(template.spelling(LETTERS, offered).next(3))
-                .asString(UTF_8)
-                .isEqualTo("<tool_call>");
-        assertThat(template.spelling(LETTERS, List.of()).next(3)).isEmpty();
+        assertThat(ThoughtTags.of(template, VOCABULARY).map(ThoughtTags::end)).contains("</think>");
+        assertThat(ThoughtTags.of(template, ByteVocabulary.INSTANCE)).isEmpty();
     }
 
     @Test

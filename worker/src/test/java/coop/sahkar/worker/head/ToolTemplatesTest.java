@@ -47,7 +47,7 @@ final class ToolTemplatesTest {
                             ""),
                     new ChatTurn("tool", "the-result", List.of(), "c1"));
 
-    private static final Vocabulary BYTES = new ByteVocabulary();
+    private static final Vocabulary BYTES = ByteVocabulary.INSTANCE;
 
     @TestFactory
     @SystemStage
@@ -78,7 +78,9 @@ final class ToolTemplatesTest {
                         rendered -> {
                             String text = rendered.text();
                             assertThat(text).contains("Finds trains.", VALUE, "the-result");
-                            if (!ChannelText.in(source)) { // its test has the tokens that it takes
+                            if (template.thoughts()
+                                    .filter(ThoughtTags::channels)
+                                    .isEmpty()) { // its test has the tokens that it takes
                                 assertThat(TemplateValues.parsed(called(template, text)))
                                         .isEqualTo(TemplateValues.parsed(ARGUMENTS));
                             }
@@ -97,7 +99,8 @@ final class ToolTemplatesTest {
                     case BARE -> text.substring(text.lastIndexOf("{\"name\": \"find_trains\""));
                 };
         TextAssembler assembler =
-                new TextAssembler(template.spelling(BYTES, List.of(TOOL)), List.of(), 0);
+                new TextAssembler(
+                        ChatSpelling.of(template, BYTES, List.of(TOOL), new int[0]), List.of(), 0);
         StringBuilder answer = new StringBuilder();
         for (int token : BYTES.tokenize(written, false, true)) {
             answer.append(assembler.accept(token));

@@ -4,7 +4,9 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import coop.sahkar.worker.engine.Markers;
 import coop.sahkar.worker.engine.StageException;
+import coop.sahkar.worker.gguf.Metadata;
 import java.io.ByteArrayOutputStream;
 import java.util.List;
 import java.util.concurrent.Callable;
@@ -90,6 +92,51 @@ class LlamaVocabularyTest {
             assertThat(vocabulary.endsGeneration(END_OF_TEXT)).isTrue();
             assertThat(vocabulary.endsGeneration(BOS)).isFalse();
             assertThat(vocabulary.size()).isEqualTo(1536);
+        }
+    }
+
+    static Stream<LlamaLibrary> currentLibraries() {
+        return TestModels.currentLibraries();
+    }
+
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("currentLibraries")
+    void harmonyMarkersAreFoundAlthoughTheLoaderMakesThemUserDefined(LlamaLibrary library) {
+        Metadata keys =
+                TestVocabularies.bytePairKeys("gpt-4o", TestVocabularies.HARMONY, List.of());
+        try (LlamaModel model = TestVocabularies.load(library, keys)) {
+            LlamaVocabulary vocabulary = model.vocabulary();
+            for (String marker :
+                    List.of(
+                            "<|start|>",
+                            "<|channel|>",
+                            "<|message|>",
+                            "<|constrain|>",
+                            "<|end|>")) {
+                assertThat(vocabulary.tokenize(marker, false, false))
+                        .as("%s without parse_special", marker)
+                        .containsExactly(vocabulary.markers().id(marker));
+            }
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("libraries")
+    void markersAreTheSpecialTokensThatAreNotOrdinaryText(LlamaLibrary library) {
+        List<String> control = List.of("<s>", "</s>", "[gMASK]", "[e~[", "plain_word");
+        List<String> userDefined = List.of("<think>", "<|\"|>", "｜DSML｜", "<seed:bos>", "[THINK]");
+        List<String> ordinary = List.of("    ", "\n\n", "<table>", "</td>", "<<", "õ", "सहकार");
+        Metadata keys =
+                TestVocabularies.bytePairKeys(
+                        "gpt-2",
+                        Stream.concat(control.stream(), Stream.of("/nothink")).toList(),
+                        Stream.concat(userDefined.stream(), ordinary.stream()).toList());
+        try (LlamaModel model = TestVocabularies.load(library, keys)) {
+            Markers markers = model.vocabulary().markers();
+            assertThat(control).allMatch(markers::contains);
+            assertThat(userDefined).allMatch(markers::contains);
+            assertThat(ordinary).noneMatch(markers::contains);
+            assertThat(markers.id("/nothink")).isEqualTo(Markers.ABSENT);
         }
     }
 

@@ -152,6 +152,44 @@ class TokenGrammarTest {
         }
     }
 
+    /** The gateway's rules for other member orders are entered, and then enforced. */
+    @ParameterizedTest
+    @MethodSource("libraries")
+    void aCallIsConstrainedWhicheverMemberComesFirst(LlamaLibrary library) throws Exception {
+        String free =
+                """
+                root ::= calls-free
+                call-rest ::= ": \\"add\\", \\"parameters\\": {}}"
+                call-arguments-first ::= ": {}, \\"name\\": \\"add\\"}"
+                call-members ::= "\\"name\\"" call-rest | "\\"parameters\\"" call-arguments-first
+                """;
+        String reversed = "{\"parameters\": {}, \"name\": \"add\"}";
+        String typed = "{\"type\": \"function\", \"name\": \"add\", \"parameters\": {}}";
+        List<Map.Entry<CallSyntax, String>> calls =
+                List.of(
+                        Map.entry(CallSyntax.BARE, typed),
+                        Map.entry(CallSyntax.BARE, reversed + "\n" + reversed + "\n"),
+                        Map.entry(
+                                CallSyntax.LISTED,
+                                "[TOOL_CALLS][" + reversed + "," + reversed + "]"),
+                        Map.entry(CallSyntax.TAGGED, "<tool_call> " + reversed + "</tool_call>"));
+        try (LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0)) {
+            for (Map.Entry<CallSyntax, String> call : calls) {
+                Sampling sampling = sampling(call.getKey().complete(free), 1, 1);
+                assertThat(mayEnd(library, model, sampling, call.getValue())).isTrue();
+                String unknown = call.getValue().replace("add", "odd");
+                assertThatThrownBy(() -> mayEnd(library, model, sampling, unknown))
+                        .hasMessageContaining("left its grammar");
+                for (String text :
+                        List.of(
+                                "{\"type\": \"fruit\"}",
+                                "Use `<tool_call>` or <tool_call> tags.")) {
+                    assertThat(mayEnd(library, model, sampling, text)).as(text).isTrue();
+                }
+            }
+        }
+    }
+
     private static List<String> callsWithin(CallSyntax syntax) {
         return switch (syntax) {
             case TAGGED ->
