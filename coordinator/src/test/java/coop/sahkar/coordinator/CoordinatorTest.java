@@ -442,6 +442,34 @@ class CoordinatorTest {
                 .isEqualTo(coordinator.pool().state().policy().maxSessionPositions());
     }
 
+    @Test
+    void extendedSamplingIsRoutedOverWorkersThatSupportIt() {
+        workers("old");
+        String model = publish(1);
+        awaitReady();
+        RouteWish wish =
+                new RouteWish(model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"));
+        assertThat(coordinator.routes().draw(wish))
+                .isInstanceOfSatisfying(
+                        RouteAnswer.None.class,
+                        none -> {
+                            assertThat(none.problem().kind())
+                                    .isEqualTo(Problem.Kind.INVALID_REQUEST);
+                            assertThat(none.problem().field()).isEqualTo("top_a");
+                            assertThat(none.problem().message()).contains("need an upgrade: old.");
+                        });
+        assertThat(draw(model, 64, Set.of()).ticket().extendedSampling()).isFalse();
+
+        FakeWorker.withExtendedSampling(channel, "new");
+        RouteAnswer answer =
+                await().until(
+                                () -> coordinator.routes().draw(wish),
+                                RouteAnswer.Found.class::isInstance);
+        Ticket ticket = ((RouteAnswer.Found) answer).route().ticket().ticket();
+        assertThat(ticket.stages()).allMatch(stage -> stage.workerId().equals("new"));
+        assertThat(ticket.extendedSampling()).isTrue();
+    }
+
     private ModelRecord model(String id) {
         return Objects.requireNonNull(coordinator.pool().state().models().get(id));
     }

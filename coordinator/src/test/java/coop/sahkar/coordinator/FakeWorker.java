@@ -35,6 +35,21 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
 
     /** One that may take its time to serve what it is assigned. */
     FakeWorker(Channel channel, String id, long memoryBytes, int speaks, boolean hesitates) {
+        this(channel, id, memoryBytes, speaks, hesitates, false);
+    }
+
+    /** A worker that announces extended sampling; all others here are like released workers. */
+    static FakeWorker withExtendedSampling(Channel channel, String id) {
+        return new FakeWorker(channel, id, 1_000_000_000, Limits.PROTOCOL_VERSION, false, true);
+    }
+
+    private FakeWorker(
+            Channel channel,
+            String id,
+            long memoryBytes,
+            int speaks,
+            boolean hesitates,
+            boolean extendedSampling) {
         this.id = id;
         this.hesitates = hesitates;
         this.out = WorkerControlGrpc.newStub(channel).attach(this);
@@ -50,6 +65,7 @@ final class FakeWorker implements StreamObserver<CoordinatorMessage> {
                                         .setEndpoint("127.0.0.1:4000")
                                         .setMemoryBytes(memoryBytes)
                                         .setDecodeBytesPerSecond(1_000_000_000)
+                                        .setExtendedSampling(extendedSampling)
                                         .setThreads(1))
                         .build());
     }

@@ -91,6 +91,15 @@ public final class Limits {
     /** Entries of a logit bias. */
     public static final int MAX_LOGIT_BIAS = 1024;
 
+    /** Characters of a text in a logit bias, or of a DRY sequence breaker. */
+    public static final int MAX_SAMPLER_TEXT_CHARS = 256;
+
+    /** DRY sequence breakers of one request. */
+    public static final int MAX_DRY_BREAKERS = 128;
+
+    /** Tokens of a repetition that DRY counts; a longer one gets the same penalty. */
+    public static final int MAX_DRY_REPEAT_TOKENS = 1024;
+
     /** Likeliest tokens told beside the chosen one. */
     public static final int MAX_TOP_CHANCES = 20;
 

@@ -16,6 +16,8 @@ import java.util.List;
  * @param maxPositions most positions, prompt and answer together
  * @param expiresAtMillis Unix time after which no stage lets the session in
  * @param generation the placement that the route was drawn from
+ * @param extendedSampling whether every worker of the route supports {@link ExtendedSampling};
+ *     repairs must preserve this
  */
 public record Ticket(
         SessionId session,
@@ -26,7 +28,32 @@ public record Ticket(
         String account,
         int maxPositions,
         long expiresAtMillis,
-        long generation) {
+        long generation,
+        boolean extendedSampling) {
+
+    /** A ticket whose route may include workers without extended sampling. */
+    public Ticket(
+            SessionId session,
+            int epoch,
+            String modelId,
+            int blockCount,
+            List<RouteStage> stages,
+            String account,
+            int maxPositions,
+            long expiresAtMillis,
+            long generation) {
+        this(
+                session,
+                epoch,
+                modelId,
+                blockCount,
+                stages,
+                account,
+                maxPositions,
+                expiresAtMillis,
+                generation,
+                false);
+    }
 
     /**
      * Checks the ticket's shape.

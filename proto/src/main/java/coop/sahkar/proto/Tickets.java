@@ -154,6 +154,7 @@ public final class Tickets {
                 .setMaxPositions(ticket.maxPositions())
                 .setExpiresAtMillis(ticket.expiresAtMillis())
                 .setGeneration(ticket.generation())
+                .setExtendedSampling(ticket.extendedSampling())
                 .build();
     }
 
@@ -173,7 +174,8 @@ public final class Tickets {
                 wire.getAccount(),
                 wire.getMaxPositions(),
                 wire.getExpiresAtMillis(),
-                wire.getGeneration());
+                wire.getGeneration(),
+                wire.getExtendedSampling());
     }
 
     private static Refused refused(Problem.Kind kind, String message) {

@@ -52,6 +52,7 @@ final class Attachment implements StreamObserver<WorkerMessage> {
     private String workerId = "";
     private RelayWish wish = RelayWish.RELAY_WISH_UNSPECIFIED;
     private boolean severalStages;
+    private boolean extendedSampling;
     private long lease;
     private Reach told = Reach.TESTING;
     private long admittedAtMillis;
@@ -117,6 +118,7 @@ final class Attachment implements StreamObserver<WorkerMessage> {
             workerId = worker.id();
             wish = hello.getRelay();
             severalStages = hello.getSeveralStages();
+            extendedSampling = hello.getExtendedSampling();
         }
         door.register(this, worker);
     }
@@ -158,6 +160,7 @@ final class Attachment implements StreamObserver<WorkerMessage> {
         phase = Phase.ADMITTED;
         admittedAtMillis = door.attendance().clockMillis();
         lease = leases().attached(id, severalStages, admittedAtMillis);
+        leases().setExtendedSampling(id, lease, extendedSampling);
         toldCoordinators = List.copyOf(welcome.getCoordinatorsList());
         send(CoordinatorMessage.newBuilder().setWelcome(welcome).build());
         reach();

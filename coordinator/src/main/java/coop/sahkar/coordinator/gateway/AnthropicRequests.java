@@ -14,8 +14,7 @@ import tools.jackson.databind.node.ObjectNode;
  * has are left out; what clients send unasked and changes nothing here is taken.
  */
 final class AnthropicRequests {
-    private static final List<String> SAME =
-            List.of("model", "stream", "temperature", "top_p", "top_k", "metadata");
+    private static final List<String> SAME = List.of("model", "stream", "metadata");
 
     /** What is taken and has no effect. */
     private static final List<String> HINTS =
@@ -38,6 +37,7 @@ final class AnthropicRequests {
         List<String> hints = new ArrayList<>(HINTS.stream().filter(asked::has).toList());
         ObjectNode chat = Json.object();
         asked.copy(SAME, chat);
+        asked.copy(SamplingReader.NAMES, chat);
         asked.whole("max_tokens", 1, Integer.MAX_VALUE)
                 .ifPresent(most -> chat.put("max_tokens", most));
         writeStops(asked.get("stop_sequences"), chat);

@@ -33,6 +33,11 @@ final class Fields {
         return get(name) != null;
     }
 
+    /** The first of several spellings that is present; the first of all if none is. */
+    String spelling(List<String> names) {
+        return names.stream().filter(this::has).findFirst().orElse(names.getFirst());
+    }
+
     /** Writes those of these fields that are there into another object. */
     void copy(List<String> names, ObjectNode into) {
         for (String name : names) {

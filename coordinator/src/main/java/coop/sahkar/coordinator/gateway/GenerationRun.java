@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.routing.Prospect;
 import coop.sahkar.coordinator.routing.RepairWish;
 import coop.sahkar.coordinator.routing.RouteAnswer;
 import coop.sahkar.coordinator.routing.RouteWish;
+import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -189,7 +190,8 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
                         List.of(),
                         plan.session(),
                         plan.epoch(),
-                        "");
+                        "",
+                        ExtendedSampling.used(request.getSampling()));
         return nextTurn == null ? fresh : nextTurn.wish(fresh);
     }
 

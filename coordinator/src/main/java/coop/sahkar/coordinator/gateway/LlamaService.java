@@ -26,10 +26,9 @@ final class LlamaService extends JsonService {
                     "prompt",
                     "stream",
                     "json_schema",
-                    "logit_bias",
+                    "stop",
                     "n_probs",
                     "n_predict",
-                    "repeat_last_n",
                     "return_progress");
 
     private final RandomGenerator random = new SecureRandom();
@@ -69,13 +68,9 @@ final class LlamaService extends JsonService {
             written.put(Gap.BEGUN, fields.text("prompt", ""));
             written.set(Gap.FILES, fields.get(Gap.FILES));
         }
-        fields.copy(OllamaRequests.SAMPLING, written);
+        fields.copy(SamplingReader.NAMES, written);
         fields.copy(Unsupported.NAMES, written);
-        fields.copy(SamplingReader.ENDS, written);
         fields.copy(GuidedForm.names(), written);
-        if (written.path("logit_bias").isEmpty()) { // its own page sends an empty list
-            written.remove("logit_bias");
-        }
         return written;
     }
 

@@ -20,20 +20,6 @@ final class OllamaRequests {
                     "top_k", 40.0,
                     "top_p", 0.9);
 
-    /** How tokens are drawn, in the words that llama.cpp's own server has too. */
-    static final List<String> SAMPLING =
-            List.of(
-                    "temperature",
-                    "top_k",
-                    "top_p",
-                    "min_p",
-                    "typical_p",
-                    "repeat_penalty",
-                    "presence_penalty",
-                    "frequency_penalty",
-                    "seed",
-                    "stop");
-
     private OllamaRequests() {}
 
     /** Whether a request asks for nothing but that the model be there. */
@@ -135,32 +121,18 @@ final class OllamaRequests {
 
     private static void writeOptions(@Nullable Fields given, ObjectNode written) {
         Fields options = given == null ? new Fields(Json.object()) : given;
-        refuseOptions(options);
+        Unsupported.refuseSamplers(options, "options.");
         DEFAULTS.forEach(written::put);
-        options.copy(SAMPLING, written);
-        long window =
-                options.whole("repeat_last_n", "options.repeat_last_n", -1, 1 << 20).orElse(64);
-        if (window == 0) {
-            List.of("repeat_penalty", "presence_penalty", "frequency_penalty")
-                    .forEach(written::remove);
-        } else {
-            written.put("penalty_window", window);
+        options.copy(SamplingReader.NAMES, written);
+        options.copy(List.of("stop"), written);
+        if (SamplingReader.PENALTY_WINDOW.stream().noneMatch(options::has)) {
+            written.put("repeat_last_n", 64);
         }
         long most =
                 options.whole("num_predict", "options.num_predict", -2, Integer.MAX_VALUE)
                         .orElse(-1);
         if (most > 0) {
             written.put("max_tokens", most);
-        }
-    }
-
-    private static void refuseOptions(Fields options) {
-        for (String name : List.of("mirostat", "tfs_z")) {
-            double off = name.equals("tfs_z") ? 1 : 0;
-            if (options.number(name).orElse(off) != off) {
-                throw new RefusedRequest(
-                        "options." + name, "options.%s is not supported.".formatted(name));
-            }
         }
     }
 

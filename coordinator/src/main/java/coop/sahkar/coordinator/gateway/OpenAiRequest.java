@@ -183,7 +183,7 @@ record OpenAiRequest(
             generate.getChatBuilder().setContinuesLast(true);
         }
         generate.setSampling(
-                SamplingReader.read(fields, drawnSeed).toBuilder()
+                SamplingReader.read(fields, drawnSeed, hints).toBuilder()
                         .setChances(chances(fields, chat))
                         .setGrammar(grammar));
         generate.setMaxTokens(maxTokens(fields, chat));

@@ -1,7 +1,9 @@
 package coop.sahkar.coordinator.gateway;
 
+import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatCall;
@@ -30,9 +32,6 @@ final class RequestRules {
 
     /** Bounds of frequency and presence penalty: minus this to this. */
     static final float MAX_PENALTY = 2;
-
-    /** Bounds of one logit's bias: minus this to this. */
-    static final float MAX_BIAS = 100;
 
     /** The penalties look this many tokens back unless the caller says otherwise: all of them. */
     static final int WHOLE_SESSION = -1;
@@ -207,6 +206,7 @@ final class RequestRules {
                     WHOLE_SESSION,
                     Limits.MAX_POSITIONS),
             checkBias(sampling.getLogitBiasMap()),
+            ExtendedSampling.check(sampling).orElse(null),
             within("top_logprobs", sampling.getChances(), 0, Limits.MAX_TOP_CHANCES + 1),
             checkGrammar(sampling.getGrammar())
         };
@@ -225,7 +225,7 @@ final class RequestRules {
                     "logit_bias may name at most %d tokens.".formatted(Limits.MAX_LOGIT_BIAS));
         }
         for (Map.Entry<Integer, Float> entry : bias.entrySet()) {
-            Problem problem = within("logit_bias", entry.getValue(), -MAX_BIAS, MAX_BIAS);
+            Problem problem = within("logit_bias", entry.getValue(), LogitBias.BAN, LogitBias.MAX);
             if (problem != null || entry.getKey() < 0) {
                 return problem != null
                         ? problem

@@ -18,23 +18,7 @@ import tools.jackson.databind.node.ObjectNode;
 record ResponseRequest(
         OpenAiRequest request, Fields asked, ArrayNode said, ResponseTools tools, boolean store) {
     private static final List<String> SAME =
-            List.of(
-                    "model",
-                    "temperature",
-                    "top_p",
-                    "top_k",
-                    "min_p",
-                    "typical_p",
-                    "frequency_penalty",
-                    "presence_penalty",
-                    "repetition_penalty",
-                    "logit_bias",
-                    "seed",
-                    "stop",
-                    "user",
-                    "metadata",
-                    "chat_template_kwargs",
-                    "enable_thinking");
+            List.of("model", "stop", "user", "metadata", "chat_template_kwargs", "enable_thinking");
 
     /**
      * Reads a request.
@@ -56,6 +40,7 @@ record ResponseRequest(
         boolean lacking = new ResponseInput(said, tools).read(asked.get("input"));
         ObjectNode chat = Json.object();
         asked.copy(SAME, chat);
+        asked.copy(SamplingReader.NAMES, chat);
         chat.put("stream", asked.flag("stream"));
         asked.whole("max_output_tokens", 1, Integer.MAX_VALUE)
                 .ifPresent(most -> chat.put("max_completion_tokens", most));

@@ -222,7 +222,8 @@ public final class ResumePlan {
                             now.account(),
                             now.maxPositions(),
                             now.expiresAtMillis(),
-                            now.generation());
+                            now.generation(),
+                            now.extendedSampling());
         } catch (IllegalArgumentException e) {
             return new Taken.Breach("went over to a route that is none");
         }

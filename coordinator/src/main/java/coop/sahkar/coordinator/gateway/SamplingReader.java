@@ -1,13 +1,11 @@
 package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.SamplerType;
 import coop.sahkar.proto.v1.SamplingMessage;
 import java.util.List;
-import java.util.Map;
+import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
-import tools.jackson.databind.node.ArrayNode;
-import tools.jackson.databind.node.DoubleNode;
-import tools.jackson.databind.node.ObjectNode;
 
 /**
  * Reads how tokens are to be chosen. What is absent is off; the temperature is then 1, as with
@@ -25,15 +23,34 @@ final class SamplingReader {
     /** The same, as llama.cpp's programs write it. */
     private static final long LLAMA_SEED = 0xFFFF_FFFFL;
 
-    /** What llama.cpp's programs call the penalties' window. */
-    private static final String LAST = "repeat_last_n";
-
-    private static final String IGNORE_END = "ignore_eos";
-    private static final String LEAST = "min_tokens";
+    // Spellings of llama-server, vLLM, KoboldCpp and SillyTavern. The first one present counts.
+    static final List<String> TYPICAL_P = List.of("typical_p", "typ_p", "typical");
+    static final List<String> REPETITION_PENALTY =
+            List.of("repetition_penalty", "repeat_penalty", "rep_pen");
+    static final List<String> PENALTY_WINDOW =
+            List.of("repeat_last_n", "penalty_window", "rep_pen_range", "repetition_penalty_range");
+    private static final List<String> SEED = List.of("seed", "sampler_seed");
+    private static final List<String> IGNORE_EOS = List.of("ignore_eos", "ban_eos_token");
+    private static final List<String> MIN_TOKENS = List.of("min_tokens", "min_length");
     private static final String STOP_TOKENS = "stop_token_ids";
 
-    /** What says how an answer ends, as llama-server, vLLM and SGLang have it. */
-    static final List<String> ENDS = List.of(IGNORE_END, LEAST, STOP_TOKENS);
+    /** Every known sampling parameter, supported or not. Other API dialects pass all of them on. */
+    static final List<String> NAMES =
+            Stream.of(
+                            List.of("temperature", "do_sample", "top_k", "top_p", "min_p"),
+                            List.of("frequency_penalty", "presence_penalty", STOP_TOKENS),
+                            TYPICAL_P,
+                            REPETITION_PENALTY,
+                            PENALTY_WINDOW,
+                            SEED,
+                            IGNORE_EOS,
+                            MIN_TOKENS,
+                            ExtendedSamplingReader.NAMES,
+                            LogitBiasReader.NAMES,
+                            SamplerOrder.NAMES,
+                            Unsupported.SAMPLER_NAMES)
+                    .flatMap(List::stream)
+                    .toList();
 
     private SamplingReader() {}
 
@@ -41,39 +58,51 @@ final class SamplingReader {
      * Reads the sampling parameters.
      *
      * @param drawnSeed the seed if the request has none
+     * @param adjusted receives the names of parameters that are set but have no effect
      */
-    static SamplingMessage read(Fields fields, long drawnSeed) {
+    static SamplingMessage read(Fields fields, long drawnSeed, List<String> adjusted) {
+        String windowName = fields.spelling(PENALTY_WINDOW);
+        long window =
+                fields.whole(windowName, -1, Limits.MAX_POSITIONS)
+                        .orElse(RequestRules.WHOLE_SESSION);
         SamplingMessage.Builder sampling =
                 SamplingMessage.newBuilder()
-                        .setTemperature(number(fields, "temperature", 1))
+                        .setTemperature(
+                                fields.flag("do_sample", true)
+                                        ? number(fields, "temperature", 1)
+                                        : 0)
                         .setTopK((int) topK(fields))
                         .setTopP(nucleus(fields, "top_p"))
                         .setMinP(number(fields, "min_p", 0))
-                        .setTypicalP(nucleus(fields, "typical_p"))
-                        .setRepetitionPenalty(repetitionPenalty(fields))
+                        .setTypicalP(nucleus(fields, fields.spelling(TYPICAL_P)))
+                        .setRepetitionPenalty(
+                                number(fields, fields.spelling(REPETITION_PENALTY), 1))
                         .setFrequencyPenalty(number(fields, "frequency_penalty", 0))
                         .setPresencePenalty(number(fields, "presence_penalty", 0))
-                        .setPenaltyWindow(
-                                (int)
-                                        fields.whole(
-                                                        fields.has(LAST) ? LAST : "penalty_window",
-                                                        -1,
-                                                        Limits.MAX_POSITIONS)
-                                                .orElse(RequestRules.WHOLE_SESSION))
+                        .setPenaltyWindow((int) window)
                         .setSeed(seed(fields, drawnSeed));
-        readBias(fields, sampling);
+        ExtendedSamplingReader.read(fields, sampling, adjusted);
+        if (window == 0 && windowName.equals("repeat_last_n")) { // as in llama.cpp and Ollama
+            SamplerOrder.turnOff(SamplerType.PENALTIES, fields, sampling, adjusted);
+        }
+        SamplerOrder.apply(fields, sampling, adjusted);
+        LogitBiasReader.read(fields, sampling);
         readEnds(fields, sampling);
+        if (sampling.getExtended().getSerializedSize() == 0) {
+            sampling.clearExtended();
+        }
         return sampling.build();
     }
 
     private static long seed(Fields fields, long drawnSeed) {
-        JsonNode seed = fields.get("seed");
+        String name = fields.spelling(SEED);
+        JsonNode seed = fields.get(name);
         long asked =
                 seed != null
                                 && seed.isBigInteger()
                                 && seed.bigIntegerValue().bitLength() <= Long.SIZE
                         ? seed.bigIntegerValue().longValue() // drawn from 64 bits without a sign
-                        : fields.whole("seed", Long.MIN_VALUE, Long.MAX_VALUE).orElse(ANY_SEED);
+                        : fields.whole(name, Long.MIN_VALUE, Long.MAX_VALUE).orElse(ANY_SEED);
         return asked == ANY_SEED || asked == LLAMA_SEED ? drawnSeed : asked;
     }
 
@@ -86,20 +115,14 @@ final class SamplingReader {
         return value == 0 ? ALMOST_ZERO : value;
     }
 
-    private static float repetitionPenalty(Fields fields) {
-        return fields.has("repetition_penalty")
-                ? number(fields, "repetition_penalty", 1)
-                : number(fields, "repeat_penalty", 1);
-    }
-
-    private static float number(Fields fields, String name, float absent) {
+    static float number(Fields fields, String name, float absent) {
         return (float) fields.number(name).orElse(absent);
     }
 
     private static void readEnds(Fields fields, SamplingMessage.Builder sampling) {
-        long least = fields.whole(LEAST, 0, Integer.MAX_VALUE).orElse(0);
+        long least = fields.whole(fields.spelling(MIN_TOKENS), 0, Integer.MAX_VALUE).orElse(0);
         sampling.setMinTokens(
-                fields.flag(IGNORE_END)
+                fields.flag(fields.spelling(IGNORE_EOS))
                         ? Limits.MAX_POSITIONS
                         : (int) Math.min(least, Limits.MAX_POSITIONS));
         JsonNode tokens = fields.get(STOP_TOKENS);
@@ -118,50 +141,5 @@ final class SamplingReader {
             }
             sampling.addStopTokens(token.intValue());
         }
-    }
-
-    private static void readBias(Fields fields, SamplingMessage.Builder sampling) {
-        JsonNode pairs = fields.get("logit_bias");
-        Fields bias =
-                pairs instanceof ArrayNode list && !list.isEmpty()
-                        ? listed(list)
-                        : fields.inner("logit_bias");
-        if (bias == null) {
-            return;
-        }
-        if (bias.object().size() > Limits.MAX_LOGIT_BIAS) {
-            throw new RefusedRequest(
-                    "logit_bias",
-                    "logit_bias may name at most %d tokens.".formatted(Limits.MAX_LOGIT_BIAS));
-        }
-        for (Map.Entry<String, JsonNode> entry : bias.object().properties()) {
-            sampling.putLogitBias(
-                    token(entry.getKey()), (float) Fields.number(entry.getValue(), "logit_bias"));
-        }
-    }
-
-    /** As llama-server has it: pairs of a token's id and a number, or false to ban it. */
-    private static Fields listed(ArrayNode pairs) {
-        ObjectNode bias = Json.object();
-        for (JsonNode pair : pairs) {
-            JsonNode value = pair.path(1);
-            boolean banned = value.isBoolean() && !value.booleanValue();
-            String token = pair.path(0).asString("");
-            bias.set(token, banned ? DoubleNode.valueOf(-RequestRules.MAX_BIAS) : value);
-        }
-        return new Fields(bias);
-    }
-
-    private static int token(String key) {
-        try {
-            int token = Integer.parseInt(key);
-            if (token >= 0) {
-                return token;
-            }
-        } catch (NumberFormatException _) {
-            // Said below.
-        }
-        throw new RefusedRequest(
-                "logit_bias", "logit_bias must map token ids, such as \"42\", to numbers.");
     }
 }

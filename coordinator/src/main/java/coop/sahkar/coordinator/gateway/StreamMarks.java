@@ -144,7 +144,8 @@ final class StreamMarks {
                 account,
                 ticket.maxPositions(),
                 ticket.expiresAtMillis(),
-                ticket.generation());
+                ticket.generation(),
+                ticket.extendedSampling());
     }
 
     /** Of who asked what, and of all that the mark says beside its proof. */

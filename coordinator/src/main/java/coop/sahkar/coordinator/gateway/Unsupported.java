@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import tools.jackson.databind.JsonNode;
 
 /**
@@ -17,7 +18,12 @@ final class Unsupported {
      * @param name as in the request
      * @param harmless whether a value asks for nothing beyond what is done anyway
      */
-    private record Parameter(String name, Predicate<JsonNode> harmless) {}
+    private record Parameter(String name, Predicate<JsonNode> harmless) {
+        boolean isActiveIn(Fields fields) {
+            JsonNode value = fields.get(name);
+            return value != null && !harmless.test(value);
+        }
+    }
 
     /**
      * Beside OpenAI's own, what vLLM and llama-server know, by which an answer would be another.
@@ -30,11 +36,47 @@ final class Unsupported {
                     new Parameter("truncate_prompt_tokens", Unsupported::never),
                     new Parameter("include_stop_str_in_output", Unsupported::isFalse),
                     new Parameter("post_sampling_probs", Unsupported::isFalse),
-                    new Parameter("bad_words", Unsupported::isEmpty),
+                    new Parameter("bad_words", Unsupported::isEmpty));
+
+    /**
+     * Samplers of llama-server, KoboldCpp, vLLM and text-generation-webui. Mirostat and adaptive-p
+     * keep state between tokens, which a replacement tail would not have; the others are not
+     * implemented.
+     */
+    private static final List<Parameter> SAMPLERS =
+            List.of(
                     new Parameter("mirostat", Unsupported::isZero),
-                    new Parameter("dry_multiplier", Unsupported::isZero),
-                    new Parameter("xtc_probability", Unsupported::isZero),
-                    new Parameter("dynatemp_range", Unsupported::isZero));
+                    new Parameter("mirostat_mode", Unsupported::isZero),
+                    new Parameter("adaptive_target", v -> v.isNumber() && v.asDouble(1) <= 0),
+                    new Parameter("tfs", Unsupported::isZeroOrOne),
+                    new Parameter("tfs_z", Unsupported::isZeroOrOne),
+                    new Parameter("smoothing_factor", Unsupported::isZero),
+                    new Parameter("epsilon_cutoff", Unsupported::isZero),
+                    new Parameter("eta_cutoff", Unsupported::isZero),
+                    new Parameter("skew", Unsupported::isZero),
+                    new Parameter("penalty_alpha", Unsupported::isZero),
+                    new Parameter("no_repeat_ngram_size", Unsupported::isZero),
+                    new Parameter("encoder_repetition_penalty", Unsupported::isZeroOrOne),
+                    new Parameter("guidance_scale", Unsupported::isZeroOrOne),
+                    new Parameter("num_beams", Unsupported::isZeroOrOne),
+                    new Parameter("banned_strings", Unsupported::isBlank),
+                    new Parameter("banned_tokens", Unsupported::isBlank),
+                    new Parameter("allowed_token_ids", Unsupported::isEmpty),
+                    new Parameter("logits_processors", Unsupported::isEmpty));
+
+    /** Variations of supported samplers. Presets send them routinely, so they are only reported. */
+    private static final List<Parameter> SAMPLER_VARIATIONS =
+            List.of(
+                    new Parameter("sampler_priority", Unsupported::isBlank),
+                    new Parameter("temperature_last", v -> !isFalse(v)),
+                    new Parameter("rep_pen_slope", Unsupported::isZeroOrOne),
+                    new Parameter("repetition_decay", Unsupported::isZero));
+
+    /** The sampling parameters that are refused or reported unless their value is neutral. */
+    static final List<String> SAMPLER_NAMES =
+            Stream.concat(SAMPLERS.stream(), SAMPLER_VARIATIONS.stream())
+                    .map(Parameter::name)
+                    .toList();
 
     /** Names of those that are refused wherever a model is to go on with a text. */
     static final List<String> NAMES = BOTH.stream().map(Parameter::name).toList();
@@ -104,7 +146,23 @@ final class Unsupported {
     static List<String> check(Fields fields, boolean chat) {
         refuse(fields, BOTH);
         refuse(fields, chat ? CHAT : COMPLETION);
-        return taken(fields, HINTS);
+        refuseSamplers(fields, "");
+        List<String> adjusted = taken(fields, HINTS);
+        for (Parameter variation : SAMPLER_VARIATIONS) {
+            if (variation.isActiveIn(fields)) {
+                adjusted.add(variation.name());
+            }
+        }
+        return adjusted;
+    }
+
+    /**
+     * Refuses unsupported samplers that are turned on.
+     *
+     * @param prefix the path of {@code fields} in the request, for the error message
+     */
+    static void refuseSamplers(Fields fields, String prefix) {
+        refuse(fields, SAMPLERS, prefix);
     }
 
     private static List<String> taken(Fields fields, List<Parameter> hints) {
@@ -119,13 +177,15 @@ final class Unsupported {
     }
 
     private static void refuse(Fields fields, List<Parameter> parameters) {
+        refuse(fields, parameters, "");
+    }
+
+    private static void refuse(Fields fields, List<Parameter> parameters, String prefix) {
         for (Parameter parameter : parameters) {
-            JsonNode value = fields.get(parameter.name());
-            if (value != null && !parameter.harmless().test(value)) {
+            if (parameter.isActiveIn(fields)) {
+                String name = prefix + parameter.name();
                 throw new RefusedRequest(
-                        parameter.name(),
-                        "%s is not supported with this value; leave it out."
-                                .formatted(parameter.name()));
+                        name, name + " is not supported with this value; leave it out.");
             }
         }
     }
@@ -156,6 +216,14 @@ final class Unsupported {
 
     private static boolean isZero(JsonNode value) {
         return value.isNumber() && value.doubleValue() == 0;
+    }
+
+    private static boolean isZeroOrOne(JsonNode value) {
+        return isZero(value) || (value.isNumber() && value.asDouble(0) == 1);
+    }
+
+    private static boolean isBlank(JsonNode value) {
+        return isEmpty(value) || (value.isString() && value.stringValue().isBlank());
     }
 
     private static boolean isOne(JsonNode value) {

@@ -42,6 +42,7 @@ public final class LeaseTable {
         boolean open;
         boolean left;
         boolean severalStages;
+        boolean lacksExtendedSampling;
         long lastHeardMillis;
         long endedAtMillis;
         long generation;
@@ -103,6 +104,27 @@ public final class LeaseTable {
         lease.held = List.of();
         lease.reservations.clear();
         return lease.attachment;
+    }
+
+    /** Records whether the worker on this stream supports extended sampling. */
+    public synchronized void setExtendedSampling(
+            String workerId, long attachment, boolean supported) {
+        Lease lease = current(workerId, attachment);
+        if (lease != null) {
+            lease.lacksExtendedSampling = !supported;
+        }
+    }
+
+    /** The workers that hold part of a model and are known to lack extended sampling. */
+    public synchronized SortedSet<String> withoutExtendedSampling(String modelId) {
+        SortedSet<String> outdated = new TreeSet<>();
+        for (String workerId : holders.getOrDefault(modelId, Collections.emptySortedSet())) {
+            Lease lease = leases.get(workerId);
+            if (lease != null && lease.lacksExtendedSampling) {
+                outdated.add(workerId);
+            }
+        }
+        return outdated;
     }
 
     /** A worker reported on its stream, with nothing new on its disk. */

@@ -78,7 +78,10 @@ public final class PoolDesk implements RouteDesk {
                     tooLong(model, wish.positions(), "at most %d are allowed".formatted(limit)));
         }
         SortedMap<String, WorkerPresence> holders = attendance.holders(model.id());
-        List<StageOffer> offers = offers(state, model, holders, wish);
+        List<StageOffer> all = offers(state, model, holders, wish);
+        OutdatedWorkers outdated =
+                OutdatedWorkers.of(attendance, model.id(), !wish.extendedSampling().isEmpty());
+        List<StageOffer> offers = outdated.removeFrom(all);
         SortedSet<String> several = Offers.several(state, holders);
         int wanted =
                 wish.positions() > 0
@@ -95,7 +98,12 @@ public final class PoolDesk implements RouteDesk {
                 Router.route(blocks, Offers.staying(offers, holders), terms, distances)
                         .or(() -> Router.route(blocks, offers, terms, distances));
         if (route.isEmpty()) {
-            return new RouteAnswer.None(whyNone(state, model, offers, several, wanted));
+            boolean needsUpgrade =
+                    !passes(model, offers, several, 0) && passes(model, all, several, 0);
+            return new RouteAnswer.None(
+                    needsUpgrade
+                            ? unsupported(wish.extendedSampling(), outdated)
+                            : whyNone(state, model, offers, several, wanted));
         }
         List<StageOffer> stages = route.get().stages();
         return new RouteAnswer.Found(sign(state, model, stages, id, wish, wanted));
@@ -150,7 +158,8 @@ public final class PoolDesk implements RouteDesk {
                         wish.mark(),
                         positions,
                         clock.latestUnixMillis() + state.policy().ticketLifetimeMillis(),
-                        state.placement().generation());
+                        state.placement().generation(),
+                        !wish.extendedSampling().isEmpty());
         attendance.leases().drawn(ticket, attendance.clockMillis());
         return new DrawnRoute(seal.seal(ticket));
     }
@@ -205,6 +214,13 @@ public final class PoolDesk implements RouteDesk {
                                 .formatted(model.manifest().name())
                         : readiness.explanation();
         return new Problem(Problem.Kind.MODEL_INCOMPLETE, words, "", RETRY_MILLIS);
+    }
+
+    private static Problem unsupported(List<String> parameters, OutdatedWorkers outdated) {
+        return Problem.inField(
+                parameters.getFirst(),
+                "No route supports this use of %s. %s Until then, leave that out."
+                        .formatted(String.join(", ", parameters), outdated.advice()));
     }
 
     private static Problem tooLong(ModelRecord model, int positions, String bound) {

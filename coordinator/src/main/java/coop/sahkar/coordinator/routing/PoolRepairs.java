@@ -73,7 +73,7 @@ public final class PoolRepairs implements RepairDesk {
         wish.lost().forEach(id -> losses.lost(current, id, attendance.clockMillis()));
         List<RouteStage> surviving = surviving(state, current, wish.lost());
         SortedMap<String, WorkerPresence> holders = attendance.holders(model.id());
-        List<StageOffer> all = Offers.of(state, model, holders);
+        List<StageOffer> all = outdated(current).removeFrom(Offers.of(state, model, holders));
         List<StageOffer> offers = without(all, wish.lost());
         List<StageOffer> staying = Offers.staying(offers, holders);
         Optional<List<StageOffer>> route =
@@ -82,12 +82,19 @@ public final class PoolRepairs implements RepairDesk {
             return new RouteAnswer.Found(sign(state, current, route.get(), wish.epoch()));
         }
         return new RouteAnswer.None(
-                none(state, model, surviving, offers, current.maxPositions()),
+                outdated(current)
+                        .explain(none(state, model, surviving, offers, current.maxPositions())),
                 prospect(state, wish, surviving, all));
     }
 
+    private OutdatedWorkers outdated(Ticket current) {
+        return OutdatedWorkers.of(attendance, current.modelId(), current.extendedSampling());
+    }
+
     private List<RouteStage> surviving(PoolState state, Ticket current, Set<String> without) {
+        Set<String> outdated = outdated(current).ids();
         return current.stages().stream()
+                .filter(stage -> !outdated.contains(stage.workerId()))
                 .filter(stage -> !without.contains(stage.workerId()))
                 .filter(stage -> holds(attendance.of(stage.workerId()), current, stage))
                 .map(stage -> where(state, attendance.of(stage.workerId()), stage))
@@ -227,7 +234,8 @@ public final class PoolRepairs implements RepairDesk {
                         current.account(),
                         current.maxPositions(),
                         unixMillis.getAsLong() + state.policy().ticketLifetimeMillis(),
-                        state.placement().generation());
+                        state.placement().generation(),
+                        current.extendedSampling());
         attendance.leases().rerouted(current, next, attendance.clockMillis());
         return new DrawnRoute(seal.seal(next));
     }

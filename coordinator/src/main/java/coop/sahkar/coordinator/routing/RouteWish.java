@@ -18,6 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param epoch the epoch of that session's last route (the new one is 1 more); 0 for a new one
  * @param mark what tickets say of whom the session is for; empty for nobody in particular. Workers
  *     learn it, and share what they hold among sessions that bear the same
+ * @param extendedSampling the request's parameters that need workers with extended sampling
  */
 public record RouteWish(
         String model,
@@ -26,7 +27,8 @@ public record RouteWish(
         List<Holder> prefer,
         @Nullable SessionId session,
         int epoch,
-        String mark) {
+        String mark,
+        List<String> extendedSampling) {
 
     /**
      * What keeping a stage that holds the session is worth, in microseconds per token: a fifth of a
@@ -37,6 +39,19 @@ public record RouteWish(
     public RouteWish {
         avoid = Set.copyOf(avoid);
         prefer = List.copyOf(prefer);
+        extendedSampling = List.copyOf(extendedSampling);
+    }
+
+    /** A request that workers of any release can serve. */
+    public RouteWish(
+            String model,
+            int positions,
+            Set<String> avoid,
+            List<Holder> prefer,
+            @Nullable SessionId session,
+            int epoch,
+            String mark) {
+        this(model, positions, avoid, prefer, session, epoch, mark, List.of());
     }
 
     /** A first route for a new session. */
@@ -46,7 +61,8 @@ public record RouteWish(
 
     /** The same, to go on in a session that rests where {@code holders} are. */
     public RouteWish goingOnIn(SessionId resting, int lastEpoch, List<Holder> holders) {
-        return new RouteWish(model, positions, avoid, holders, resting, lastEpoch, mark);
+        return new RouteWish(
+                model, positions, avoid, holders, resting, lastEpoch, mark, extendedSampling);
     }
 
     /**
@@ -54,16 +70,18 @@ public record RouteWish(
      * number 1, on which nobody would hold anything.
      */
     public RouteWish beginningAt(List<Holder> holders) {
-        return new RouteWish(model, positions, avoid, holders, session, epoch + 1, mark);
+        return new RouteWish(
+                model, positions, avoid, holders, session, epoch + 1, mark, extendedSampling);
     }
 
     /** The same for whom that mark stands for. */
     public RouteWish marked(String other) {
-        return new RouteWish(model, positions, avoid, prefer, session, epoch, other);
+        return new RouteWish(
+                model, positions, avoid, prefer, session, epoch, other, extendedSampling);
     }
 
     /** The same for a session of another length. */
     public RouteWish withPositions(int other) {
-        return new RouteWish(model, other, avoid, prefer, session, epoch, mark);
+        return new RouteWish(model, other, avoid, prefer, session, epoch, mark, extendedSampling);
     }
 }

@@ -182,7 +182,7 @@ class ResponsesTest {
                 "\"input\":\"x\",\"max_tokens\":5                | max_tokens",
                 "\"input\":\"x\",\"max_completion_tokens\":5     | max_completion_tokens",
                 "\"input\":\"x\",\"response_format\":{\"type\":\"text\"}|response_format",
-                "\"input\":\"x\",\"logit_bias\":{\"a\":1}        | logit_bias",
+                "\"input\":\"x\",\"logit_bias\":{\"a\":true}     | logit_bias",
                 "\"input\":\"x\",\"frequency_penalty\":3         | frequency_penalty",
                 "\"input\":\"x\",\"max_output_tokens\":0          | max_output_tokens",
                 "\"input\":\"x\",\"temperature\":9                | temperature",

@@ -36,6 +36,7 @@ class PoolRepairsTest {
     private final TreeMap<String, WorkerRecord> workers = new TreeMap<>();
     private final LeaseTable leases = new LeaseTable(0);
     private final long behind;
+    private boolean extendedSampling;
     private Placement placement = new Placement(1, 0, new TreeMap<>());
 
     PoolRepairsTest() {
@@ -102,7 +103,8 @@ class PoolRepairsTest {
                         "",
                         100,
                         NOW + 60_000,
-                        1);
+                        1,
+                        extendedSampling);
         return repairs.repair(new RepairWish(current, lost, 17, head));
     }
 
@@ -113,6 +115,32 @@ class PoolRepairsTest {
                         RouteAnswer.None.class,
                         none -> assertThat(none.prospect()).isEqualTo(Prospect.HEALING));
         assertThat(repair(Set.of(), RepairWish.Head.MAY_GO)).isInstanceOf(RouteAnswer.Found.class);
+    }
+
+    @Test
+    void aSessionWithExtendedSamplingAvoidsOutdatedWorkers() {
+        leases.setExtendedSampling("old", holds("old", new Span(3, 6)), false);
+        assertThat(repair(Set.of("b"), RepairWish.Head.STAYS))
+                .isInstanceOf(RouteAnswer.Found.class);
+
+        extendedSampling = true;
+        assertThat(repair(Set.of("b"), RepairWish.Head.STAYS))
+                .isInstanceOfSatisfying(
+                        RouteAnswer.None.class,
+                        none ->
+                                assertThat(none.problem().message())
+                                        .endsWith("need an upgrade: old."));
+
+        holds("new", new Span(3, 6));
+        leases.setExtendedSampling("b", behind, false); // restarted with an older release
+        assertThat(repair(Set.of(), RepairWish.Head.STAYS))
+                .isInstanceOfSatisfying(
+                        RouteAnswer.Found.class,
+                        found -> {
+                            Ticket next = found.route().ticket().ticket();
+                            assertThat(next.tail().workerId()).isEqualTo("new");
+                            assertThat(next.extendedSampling()).isTrue();
+                        });
     }
 
     @Test

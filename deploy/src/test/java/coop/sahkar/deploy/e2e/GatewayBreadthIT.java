@@ -49,6 +49,35 @@ class GatewayBreadthIT extends WithPool {
         return JSON.readTree(reply.body());
     }
 
+    private String sampled(String fields) throws Exception {
+        ObjectNode body = ask("Say: Mina likes the turtle 3.").put("max_tokens", 12).put("seed", 5);
+        body.setAll((ObjectNode) JSON.readTree("{" + fields.replace('\'', '"') + "}"));
+        return post(CHAT, body).at("/choices/0/message/content").stringValue();
+    }
+
+    @Test
+    void extendedSamplersReachTheTail() throws Exception {
+        String greedy = sampled("'temperature':0");
+        assertThat(greedy).contains("turtle");
+        assertThat(sampled("'temperature':5")).isNotEqualTo(greedy);
+        for (String sharp :
+                List.of(
+                        "'top_n_sigma':0.1",
+                        "'top_a':1",
+                        "'top_k':9,'dynatemp_low':0,'dynatemp_high':5")) {
+            assertThat(sampled("'temperature':5," + sharp)).as(sharp).isEqualTo(greedy);
+        }
+        for (String other :
+                List.of(
+                        "'dry_multiplier':100,'dry_allowed_length':1",
+                        "'xtc_probability':1,'xtc_threshold':0",
+                        "'logit_bias':[[' turtle',false]]")) {
+            assertThat(sampled("'temperature':0," + other))
+                    .as(other)
+                    .doesNotContain("likes the turtle");
+        }
+    }
+
     private record Answered(ObjectNode schema, String text, boolean finished) {}
 
     /** What Zod and Pydantic make of ordinary types; the scripts beside the file wrote it. */

@@ -1,5 +1,6 @@
 package coop.sahkar.worker.agent;
 
+import com.google.protobuf.InvalidProtocolBufferException;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Tickets;
@@ -10,6 +11,8 @@ import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.RepairReply;
 import coop.sahkar.proto.v1.RepairRequest;
 import coop.sahkar.proto.v1.RoutesGrpc;
+import coop.sahkar.proto.v1.SignedTicket;
+import coop.sahkar.proto.v1.Ticket;
 import coop.sahkar.worker.head.Reroute;
 import coop.sahkar.worker.head.Rerouting;
 import coop.sahkar.worker.ring.SessionDirectory;
@@ -109,6 +112,21 @@ final class RepairCalls implements Rerouting, AutoCloseable {
         return Problem.of(Problem.Kind.NOT_LEADER, "No coordinator is reached.");
     }
 
+    /** An older coordinator drops this flag, and may route over workers that ignore samplers. */
+    private static boolean extendedSampling(SignedTicket signed) {
+        try {
+            return Ticket.parseFrom(signed.getTicket()).getExtendedSampling();
+        } catch (InvalidProtocolBufferException _) {
+            return false;
+        }
+    }
+
+    private static Problem outdatedCoordinator() {
+        return Problem.of(
+                Problem.Kind.NOT_LEADER,
+                "A coordinator is too old for the samplers of this request; upgrade it.");
+    }
+
     /** What one coordinator says. */
     private final class Reply implements StreamObserver<RepairReply> {
         private final RepairRequest request;
@@ -128,7 +146,14 @@ final class RepairCalls implements Rerouting, AutoCloseable {
                 return;
             }
             switch (reply.getReplyCase()) {
-                case NEXT -> enter(reply);
+                case NEXT -> {
+                    if (extendedSampling(request.getCurrent())
+                            && !extendedSampling(reply.getNext())) {
+                        askNext(request, left, answer, outdatedCoordinator());
+                    } else {
+                        enter(reply);
+                    }
+                }
                 case REFUSED -> {
                     Problem problem = Wire.fromWire(reply.getRefused());
                     if (reply.getAnotherHead()) {

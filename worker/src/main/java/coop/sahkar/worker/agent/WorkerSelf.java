@@ -40,6 +40,7 @@ public record WorkerSelf(
                 .setRelay(relaying.toWire())
                 .setOwner(owner)
                 .setSeveralStages(true)
+                .setExtendedSampling(true)
                 .build();
     }
 }

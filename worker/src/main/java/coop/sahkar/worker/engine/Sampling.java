@@ -16,7 +16,7 @@ import java.util.SortedMap;
  * @param frequencyPenalty subtracted per occurrence among the recent tokens; 0 is off
  * @param presencePenalty subtracted once for each recent token; 0 is off
  * @param penaltyWindow how many tokens back "recent" goes; -1 is the whole session
- * @param logitBias added to the logits of these tokens
+ * @param logitBias added to the logits of these tokens; -100 or less bans a token
  * @param seed with the position, decides the random choice
  * @param chances 0: tokens come without chances; n: with their own and the n - 1 likeliest
  * @param grammar only tokens it allows are chosen, GBNF with a rule named root; empty: any
@@ -24,6 +24,7 @@ import java.util.SortedMap;
  * @param embedding whether the first token comes with the hidden state that it was chosen from
  * @param forced tokens that come first, however unlikely
  * @param ends what ends an answer, and how early
+ * @param extended the samplers that older workers do not know
  */
 public record Sampling(
         float temperature,
@@ -42,7 +43,37 @@ public record Sampling(
         int grammarFrom,
         boolean embedding,
         Forced forced,
-        Ends ends) {
+        Ends ends,
+        Extended extended) {
+    /**
+     * Further samplers; {@code ExtendedSamplingMessage} defines each parameter.
+     *
+     * @param order the samplers to apply, by name; empty for all of them in the default order
+     */
+    public record Extended(
+            float topNSigma,
+            float topA,
+            Dry dry,
+            float xtcProbability,
+            float xtcThreshold,
+            float dynatempRange,
+            float dynatempExponent,
+            int minKeep,
+            List<String> order) {
+        static final Extended OFF = new Extended(0, 0, Dry.OFF, 0, 0, 0, 0, 0, List.of());
+    }
+
+    /**
+     * Parameters of the DRY penalty.
+     *
+     * @param multiplier 0 is off
+     * @param window how many recent tokens are searched; 0 is the whole session
+     */
+    public record Dry(
+            float multiplier, float base, int allowedLength, int window, List<String> breakers) {
+        static final Dry OFF = new Dry(0, 0, 0, 0, List.of());
+    }
+
     /**
      * Tokens that are said whatever is likely.
      *
@@ -109,7 +140,8 @@ public record Sampling(
                 grammarFrom,
                 embedding,
                 Forced.NONE,
-                Ends.OWN);
+                Ends.OWN,
+                Extended.OFF);
     }
 
     /** Without chances and without a grammar. */
@@ -162,6 +194,7 @@ public record Sampling(
                 position,
                 embedding,
                 new Forced(position, forced.tokens()),
-                ends);
+                ends,
+                extended);
     }
 }

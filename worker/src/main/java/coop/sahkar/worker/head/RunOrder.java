@@ -1,12 +1,15 @@
 package coop.sahkar.worker.head;
 
 import coop.sahkar.proto.CallSyntax;
+import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.LogitBias;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.proto.v1.TextBias;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.Vocabulary;
@@ -61,9 +64,9 @@ record RunOrder(
             throws Rejected {
         GenerateRequest request = run.getRequest();
         Vocabulary vocabulary = model.vocabulary();
-        Sampling sampling =
-                SamplingAdapter.fromWire(
-                        naming(vocabulary, sampling(request, model.chatTemplate())));
+        checkExtendedSampling(request.getSampling(), ticket);
+        SamplingMessage asked = withTextBias(vocabulary, sampling(request, model.chatTemplate()));
+        Sampling sampling = SamplingAdapter.fromWire(naming(vocabulary, asked));
         Optional<Problem> outOfRange = SamplingAdapter.check(sampling, vocabulary.size());
         if (outOfRange.isPresent()) {
             throw new Rejected(outOfRange.get());
@@ -119,6 +122,33 @@ record RunOrder(
         return asked.getGrammar().isEmpty() || request.getChat().getToolsCount() == 0
                 ? asked
                 : asked.toBuilder().setGrammar(template.callGrammar(asked.getGrammar())).build();
+    }
+
+    private static void checkExtendedSampling(SamplingMessage asked, Ticket ticket)
+            throws Rejected {
+        Optional<Problem> outOfRange = ExtendedSampling.check(asked);
+        if (outOfRange.isPresent()) {
+            throw new Rejected(outOfRange.get());
+        }
+        List<String> used = ExtendedSampling.used(asked);
+        if (!used.isEmpty() && !ticket.extendedSampling()) {
+            throw rejected(
+                    used.getFirst(),
+                    "The coordinator that routed this request is too old for %s; upgrade it."
+                            .formatted(String.join(", ", used)));
+        }
+    }
+
+    /** Tokenizes the texts of the logit bias and merges their tokens into it. */
+    private static SamplingMessage withTextBias(Vocabulary vocabulary, SamplingMessage asked) {
+        SamplingMessage.Builder merged = asked.toBuilder().clearTextBias();
+        for (TextBias text : asked.getTextBiasList()) {
+            for (int token : vocabulary.tokenize(text.getText(), false, false)) {
+                float before = merged.getLogitBiasOrDefault(token, 0);
+                merged.putLogitBias(token, LogitBias.combine(before, text.getBias()));
+            }
+        }
+        return merged.build();
     }
 
     /** The tail bans what ends an answer too early, and must be told what does. */

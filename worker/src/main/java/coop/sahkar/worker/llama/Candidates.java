@@ -13,6 +13,9 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.StructLayout;
 import java.util.Arrays;
+import java.util.BitSet;
+import java.util.Map;
+import java.util.function.IntPredicate;
 
 /**
  * A {@code llama_token_data_array}: the tokens still in the running, which samplers thin out. One
@@ -104,16 +107,87 @@ final class Candidates {
     /** Takes those out whose logit is minus infinity, and says how many are left. */
     int dropImpossible() {
         MemorySegment left = left();
+        return retain(left, i -> logit(left, i) > Float.NEGATIVE_INFINITY);
+    }
+
+    /** Removes these tokens, unless no candidate would remain. */
+    void ban(BitSet banned) {
+        MemorySegment left = left();
+        int size = size();
+        if (!banned.isEmpty() && retain(left, i -> !banned.get(id(left, i))) == 0) {
+            array.set(JAVA_LONG, SIZE, size); // nothing was moved
+        }
+    }
+
+    /** Removes the tokens whose logit is more than {@code gap} below the highest. */
+    void keepWithin(double gap) {
+        MemorySegment left = left();
+        double lowest = maxLogit() - gap;
+        retain(left, i -> logit(left, i) >= lowest);
+    }
+
+    /** The probability of the likeliest candidate. */
+    double maxProbability() {
+        MemorySegment left = left();
+        int size = size();
+        double max = maxLogit();
+        double sum = 0;
+        for (int i = 0; i < size; i++) {
+            sum += Math.exp(logit(left, i) - max);
+        }
+        return 1 / sum;
+    }
+
+    /** Subtracts from the logits of some tokens. */
+    void penalize(Map<Integer, Float> penalties) {
+        if (penalties.isEmpty()) {
+            return;
+        }
+        BitSet penalized = new BitSet();
+        penalties.keySet().forEach(penalized::set);
+        MemorySegment left = left();
+        int size = size();
+        for (int i = 0; i < size; i++) {
+            int id = id(left, i);
+            if (penalized.get(id)) {
+                float logit = logit(left, i) - penalties.getOrDefault(id, 0f);
+                left.set(JAVA_FLOAT, i * TOKEN_BYTES + LOGIT, logit);
+            }
+        }
+        array.set(JAVA_BOOLEAN, SORTED, false);
+    }
+
+    private float maxLogit() {
+        MemorySegment left = left();
+        int size = size();
+        float max = Float.NEGATIVE_INFINITY;
+        for (int i = 0; i < size; i++) {
+            max = Math.max(max, logit(left, i));
+        }
+        return max;
+    }
+
+    /** Keeps the candidates whose index passes the test, in order, and returns their number. */
+    private int retain(MemorySegment left, IntPredicate test) {
         int size = size();
         int kept = 0;
         for (int i = 0; i < size; i++) {
-            if (left.get(JAVA_FLOAT, i * TOKEN_BYTES + LOGIT) > Float.NEGATIVE_INFINITY) {
-                MemorySegment.copy(left, i * TOKEN_BYTES, left, kept * TOKEN_BYTES, TOKEN_BYTES);
+            if (test.test(i)) {
+                left.set(JAVA_INT, kept * TOKEN_BYTES + ID, id(left, i));
+                left.set(JAVA_FLOAT, kept * TOKEN_BYTES + LOGIT, logit(left, i));
                 kept++;
             }
         }
         array.set(JAVA_LONG, SIZE, kept);
         return kept;
+    }
+
+    private static int id(MemorySegment left, int index) {
+        return left.get(JAVA_INT, index * TOKEN_BYTES + ID);
+    }
+
+    private static float logit(MemorySegment left, int index) {
+        return left.get(JAVA_FLOAT, index * TOKEN_BYTES + LOGIT);
     }
 
     /** The likeliest token; of equals the one with the lowest id. */
@@ -123,8 +197,8 @@ final class Candidates {
         int best = Integer.MAX_VALUE;
         float bestLogit = Float.NEGATIVE_INFINITY;
         for (int i = 0; i < size; i++) {
-            int id = left.get(JAVA_INT, i * TOKEN_BYTES + ID);
-            float logit = left.get(JAVA_FLOAT, i * TOKEN_BYTES + LOGIT);
+            int id = id(left, i);
+            float logit = logit(left, i);
             if (logit > bestLogit || (logit == bestLogit && id < best)) {
                 best = id;
                 bestLogit = logit;
@@ -142,16 +216,14 @@ final class Candidates {
     int draw(double unit) {
         MemorySegment left = left();
         int size = size();
-        float best = Float.NEGATIVE_INFINITY;
+        float best = maxLogit();
         for (int i = 0; i < size; i++) {
-            byId[i] = ((long) left.get(JAVA_INT, i * TOKEN_BYTES + ID) << Integer.SIZE) | i;
-            best = Math.max(best, left.get(JAVA_FLOAT, i * TOKEN_BYTES + LOGIT));
+            byId[i] = ((long) id(left, i) << Integer.SIZE) | i;
         }
         Arrays.sort(byId, 0, size);
         double sum = 0;
         for (int i = 0; i < size; i++) {
-            float logit = left.get(JAVA_FLOAT, (int) byId[i] * TOKEN_BYTES + LOGIT);
-            weights[i] = Math.exp((double) logit - best);
+            weights[i] = Math.exp((double) logit(left, (int) byId[i]) - best);
             sum += weights[i];
         }
         return tokenAt(unit * sum, size);

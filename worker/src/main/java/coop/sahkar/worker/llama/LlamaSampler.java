@@ -3,47 +3,45 @@ package coop.sahkar.worker.llama;
 import static java.lang.foreign.ValueLayout.JAVA_FLOAT;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
+import coop.sahkar.proto.LogitBias;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.TokenSampler;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.BitSet;
 import java.util.Map;
-import java.util.stream.Collectors;
+import java.util.function.IntFunction;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Chooses tokens through llama.cpp's samplers, in this order: logit bias, a ban on what would end
- * the answer too early, penalties, and then, if the temperature is 0, the likeliest token;
- * otherwise top-k, typical, top-p, min-p, temperature, and a draw. Where the grammar does not allow
- * what comes out, that is done once more with what it allows, and with another draw: trying one
- * token against a grammar is cheap, trying all is not.
+ * Selects a token: logit bias, bans, the {@link SamplerChain}, and then the likeliest candidate or
+ * a random one. If the grammar rejects the result, selection runs again on the tokens that the
+ * grammar allows, with another random number: checking one token is cheap, checking all is not. A
+ * banned token is selected only if the grammar allows no other.
  *
  * <p>The draw is ours: llama.cpp's depends on the C++ library it was built with, and a token must
  * come out the same on every tail. {@link PositionRandom} and {@link Candidates#draw} define it.
  */
 final class LlamaSampler implements TokenSampler {
-    /** So unlikely that it is chosen only where a grammar allows nothing else. */
-    private static final float BANNED = -1e9f;
-
     private final SamplerCalls calls;
     private final Candidates candidates;
     private final Sampling sampling;
     private final @Nullable MemorySegment bias;
-    private final @Nullable MemorySegment noEnd;
-    private final @Nullable Penalties penalties;
-    private final List<MemorySegment> filters;
+    private final BitSet banned = new BitSet();
+    private final BitSet endTokens = new BitSet();
+    private final SamplerChain chain;
     private final @Nullable TokenGrammar grammar;
     private boolean closed;
 
     /**
      * @param vocabulary llama.cpp's handle
+     * @param tokenText the text of a token, control tokens included
      */
     LlamaSampler(
             SamplerCalls calls,
             Candidates candidates,
             MemorySegment vocabulary,
+            IntFunction<byte[]> tokenText,
             Sampling sampling) {
         requireUsable(sampling, candidates.vocabulary());
         this.calls = calls;
@@ -54,12 +52,9 @@ final class LlamaSampler implements TokenSampler {
                         ? null
                         : new TokenGrammar(calls, vocabulary, candidates, sampling);
         bias = sampling.logitBias().isEmpty() ? null : openBias(sampling.logitBias());
-        noEnd = sampling.ends().least() == 0 ? null : openBias(banned(sampling.ends().tokens()));
-        penalties =
-                Penalties.areOn(sampling)
-                        ? new Penalties(calls, candidates.vocabulary(), sampling)
-                        : null;
-        filters = isGreedy() ? List.of() : openFilters();
+        sampling.logitBias().forEach((token, added) -> banned.set(token, added <= LogitBias.BAN));
+        sampling.ends().tokens().forEach(endTokens::set);
+        chain = new SamplerChain(calls, candidates, tokenText, sampling);
     }
 
     private static void requireUsable(Sampling sampling, int vocabulary) {
@@ -92,10 +87,6 @@ final class LlamaSampler implements TokenSampler {
         }
     }
 
-    private static Map<Integer, Float> banned(List<Integer> tokens) {
-        return tokens.stream().distinct().collect(Collectors.toMap(token -> token, _ -> BANNED));
-    }
-
     private MemorySegment openBias(Map<Integer, Float> added) {
         int count = added.size();
         try (Arena arena = Arena.ofConfined()) {
@@ -107,30 +98,6 @@ final class LlamaSampler implements TokenSampler {
             }
             return calls.logitBias(candidates.vocabulary(), count, entries);
         }
-    }
-
-    private List<MemorySegment> openFilters() {
-        List<MemorySegment> open = new ArrayList<>();
-        if (sampling.topK() > 0) {
-            open.add(calls.topK(sampling.topK()));
-        }
-        if (sampling.typicalP() < 1) {
-            open.add(calls.typical(sampling.typicalP()));
-        }
-        if (sampling.topP() < 1) {
-            open.add(calls.topP(sampling.topP()));
-        }
-        if (sampling.minP() > 0) {
-            open.add(calls.minP(sampling.minP()));
-        }
-        if (sampling.temperature() != 1) {
-            open.add(calls.temperature(sampling.temperature()));
-        }
-        return open;
-    }
-
-    private boolean isGreedy() {
-        return sampling.temperature() == 0;
     }
 
     /**
@@ -145,8 +112,8 @@ final class LlamaSampler implements TokenSampler {
         }
         require(position >= 0 && position <= history.length, "history is shorter than position");
         int likeliest = likeliest(logits, position);
-        boolean changed = bias != null || penalties != null || sampling.goesOn(position);
-        boolean plain = isGreedy() && !changed;
+        boolean changed = bias != null || !chain.isEmpty() || sampling.goesOn(position);
+        boolean plain = chain.isGreedy() && !changed;
         double unit = PositionRandom.unit(sampling.seed(), position);
         int free = plain ? likeliest : choose(logits, position, history, unit, null);
         if (grammar == null) {
@@ -170,21 +137,18 @@ final class LlamaSampler implements TokenSampler {
             double unit,
             @Nullable TokenGrammar allowed) {
         candidates.fill(logits);
-        MemorySegment array = candidates.array();
         if (bias != null) {
-            calls.apply(bias, array);
-        }
-        if (noEnd != null && sampling.goesOn(position)) {
-            calls.apply(noEnd, array);
-        }
-        if (penalties != null) {
-            penalties.apply(array, position, history);
+            calls.apply(bias, candidates.array());
         }
         if (allowed != null) {
             allowed.apply(position);
         }
-        filters.forEach(filter -> calls.apply(filter, array));
-        return isGreedy() ? candidates.likeliest() : candidates.draw(unit);
+        if (sampling.goesOn(position)) {
+            candidates.ban(endTokens);
+        }
+        candidates.ban(banned);
+        chain.apply(position, history);
+        return chain.isGreedy() ? candidates.likeliest() : candidates.draw(unit);
     }
 
     /** The likeliest token, after a look at every logit: samplers would not survive a NaN. */
@@ -218,13 +182,7 @@ final class LlamaSampler implements TokenSampler {
         if (bias != null) {
             calls.free(bias);
         }
-        if (noEnd != null) {
-            calls.free(noEnd);
-        }
-        if (penalties != null) {
-            penalties.close();
-        }
-        filters.forEach(calls::free);
+        chain.close();
         if (grammar != null) {
             grammar.close();
         }

@@ -459,7 +459,11 @@ public final class LlamaStage implements Stage {
             throw new IllegalStateException("only the tail samples");
         }
         return new LlamaSampler(
-                library.samplers(), candidates, model.vocabulary().handle(), sampling);
+                library.samplers(),
+                candidates,
+                model.vocabulary().handle(),
+                model.vocabulary()::written,
+                sampling);
     }
 
     private void requireSequence(int sequence) {

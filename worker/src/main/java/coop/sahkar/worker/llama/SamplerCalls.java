@@ -21,6 +21,9 @@ final class SamplerCalls {
     private final MethodHandle minP;
     private final MethodHandle typical;
     private final MethodHandle temperature;
+    private final MethodHandle dynamicTemperature;
+    private final MethodHandle topNSigma;
+    private final MethodHandle xtc;
     private final MethodHandle grammar;
 
     SamplerCalls(Symbols symbols, LlamaAbi abi) {
@@ -36,6 +39,18 @@ final class SamplerCalls {
         minP = symbols.of("llama_sampler_init_min_p", ADDRESS, JAVA_FLOAT, JAVA_LONG);
         typical = symbols.of("llama_sampler_init_typical", ADDRESS, JAVA_FLOAT, JAVA_LONG);
         temperature = symbols.of("llama_sampler_init_temp", ADDRESS, JAVA_FLOAT);
+        dynamicTemperature =
+                symbols.of(
+                        "llama_sampler_init_temp_ext", ADDRESS, JAVA_FLOAT, JAVA_FLOAT, JAVA_FLOAT);
+        topNSigma = symbols.of("llama_sampler_init_top_n_sigma", ADDRESS, JAVA_FLOAT);
+        xtc =
+                symbols.of(
+                        "llama_sampler_init_xtc",
+                        ADDRESS,
+                        JAVA_FLOAT,
+                        JAVA_FLOAT,
+                        JAVA_LONG,
+                        JAVA_INT);
         grammar = symbols.of("llama_sampler_init_grammar", ADDRESS, ADDRESS, ADDRESS, ADDRESS);
     }
 
@@ -95,22 +110,46 @@ final class SamplerCalls {
         }
     }
 
-    MemorySegment topP(float p) {
-        return atLeastOne(topP, p);
+    MemorySegment topP(float p, long minKeep) {
+        return truncating(topP, p, minKeep);
     }
 
-    MemorySegment minP(float p) {
-        return atLeastOne(minP, p);
+    MemorySegment minP(float p, long minKeep) {
+        return truncating(minP, p, minKeep);
     }
 
-    MemorySegment typical(float p) {
-        return atLeastOne(typical, p);
+    MemorySegment typical(float p, long minKeep) {
+        return truncating(typical, p, minKeep);
     }
 
-    /** These take the number of candidates to keep in any case. */
-    private static MemorySegment atLeastOne(MethodHandle init, float p) {
+    private static MemorySegment truncating(MethodHandle init, float p, long minKeep) {
         try {
-            return (MemorySegment) init.invokeExact(p, 1L);
+            return (MemorySegment) init.invokeExact(p, minKeep);
+        } catch (Throwable t) {
+            throw Symbols.broken(t);
+        }
+    }
+
+    MemorySegment topNSigma(float n) {
+        try {
+            return (MemorySegment) topNSigma.invokeExact(n);
+        } catch (Throwable t) {
+            throw Symbols.broken(t);
+        }
+    }
+
+    /** XTC with a probability of 1, so that its own random generator has no effect. */
+    MemorySegment xtc(float threshold, long minKeep) {
+        try {
+            return (MemorySegment) xtc.invokeExact(1f, threshold, minKeep, 0);
+        } catch (Throwable t) {
+            throw Symbols.broken(t);
+        }
+    }
+
+    MemorySegment dynamicTemperature(float temperature, float range, float exponent) {
+        try {
+            return (MemorySegment) dynamicTemperature.invokeExact(temperature, range, exponent);
         } catch (Throwable t) {
             throw Symbols.broken(t);
         }

@@ -1,8 +1,10 @@
 package coop.sahkar.worker.ring;
 
+import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Grammar;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.worker.engine.Sampling;
 import java.util.List;
@@ -35,7 +37,26 @@ public final class SamplingAdapter {
                 wire.getGrammarFrom(),
                 wire.getEmbedding(),
                 new Sampling.Forced(wire.getForcedFrom(), List.copyOf(wire.getForcedList())),
-                new Sampling.Ends(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()));
+                new Sampling.Ends(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()),
+                fromWire(wire.getExtended()));
+    }
+
+    private static Sampling.Extended fromWire(ExtendedSamplingMessage wire) {
+        return new Sampling.Extended(
+                wire.getTopNSigma(),
+                wire.getTopA(),
+                new Sampling.Dry(
+                        wire.getDryMultiplier(),
+                        wire.getDryBase(),
+                        wire.getDryAllowedLength(),
+                        wire.getDryPenaltyLastN(),
+                        List.copyOf(wire.getDrySequenceBreakersList())),
+                wire.getXtcProbability(),
+                wire.getXtcThreshold(),
+                wire.getDynatempRange(),
+                wire.getDynatempExponent(),
+                wire.getMinKeep(),
+                List.copyOf(wire.getSamplersList()));
     }
 
     public static SamplingMessage toWire(Sampling sampling) {
@@ -59,6 +80,25 @@ public final class SamplingAdapter {
                 .setForcedFrom(sampling.forced().from())
                 .addAllStopTokens(sampling.ends().tokens())
                 .setMinTokens(sampling.ends().least())
+                .setExtended(toWire(sampling.extended()))
+                .build();
+    }
+
+    private static ExtendedSamplingMessage toWire(Sampling.Extended extended) {
+        return ExtendedSamplingMessage.newBuilder()
+                .setTopNSigma(extended.topNSigma())
+                .setTopA(extended.topA())
+                .setDryMultiplier(extended.dry().multiplier())
+                .setDryBase(extended.dry().base())
+                .setDryAllowedLength(extended.dry().allowedLength())
+                .setDryPenaltyLastN(extended.dry().window())
+                .addAllDrySequenceBreakers(extended.dry().breakers())
+                .setXtcProbability(extended.xtcProbability())
+                .setXtcThreshold(extended.xtcThreshold())
+                .setDynatempRange(extended.dynatempRange())
+                .setDynatempExponent(extended.dynatempExponent())
+                .setMinKeep(extended.minKeep())
+                .addAllSamplers(extended.order())
                 .build();
     }
 
@@ -82,7 +122,8 @@ public final class SamplingAdapter {
                 .or(() -> chances(s.chances()))
                 .or(() -> grammar(s))
                 .or(() -> forced(s.forced(), vocabulary))
-                .or(() -> ends(s.ends(), vocabulary));
+                .or(() -> ends(s.ends(), vocabulary))
+                .or(() -> ExtendedSampling.check(toWire(s.extended())));
     }
 
     private static Optional<Problem> chances(int chances) {

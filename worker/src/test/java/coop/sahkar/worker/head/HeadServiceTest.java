@@ -14,11 +14,13 @@ import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
+import coop.sahkar.proto.v1.ExtendedSamplingMessage;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
 import coop.sahkar.proto.v1.HeadGrpc;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.proto.v1.SamplingMessage;
+import coop.sahkar.proto.v1.TextBias;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.Sampling;
@@ -40,6 +42,7 @@ import java.security.KeyPairGenerator;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -160,6 +163,11 @@ final class HeadServiceTest {
     }
 
     private RunRequest order(UnaryOperator<GenerateRequest.Builder> change) {
+        return order(true, change);
+    }
+
+    private RunRequest order(
+            boolean extendedSampling, UnaryOperator<GenerateRequest.Builder> change) {
         Ticket ticket =
                 new Ticket(
                         new SessionId(1, 2),
@@ -170,7 +178,8 @@ final class HeadServiceTest {
                         "",
                         1000,
                         NOW + 1000,
-                        1);
+                        1,
+                        extendedSampling);
         GenerateRequest.Builder request = GenerateRequest.newBuilder().setRequestId("r1");
         return RunRequest.newBuilder()
                 .setTicket(Tickets.toWire(Tickets.seal(ticket, "k", keys.getPrivate())))
@@ -249,6 +258,34 @@ final class HeadServiceTest {
         Sampling.Ends ends = started().sampling().ends();
         assertThat(ends.tokens()).containsExactly((int) 'x', ByteVocabulary.END);
         assertThat(ends.least()).isEqualTo(9);
+    }
+
+    @Test
+    void aTextBiasAppliesToEachTokenAndABanWins() throws Exception {
+        TextBias boost = TextBias.newBuilder().setText("abbc").setBias(2).build();
+        run(sampled(s -> s.putLogitBias('a', 1).putLogitBias('c', -100).addTextBias(boost)));
+        assertThat(started().sampling().logitBias())
+                .isEqualTo(Map.of((int) 'a', 3f, (int) 'b', 4f, (int) 'c', -100f));
+    }
+
+    @Test
+    void extendedSamplingNeedsARouteThatSupportsIt() {
+        SamplingMessage.Builder sampling =
+                SamplingMessage.newBuilder()
+                        .setExtended(ExtendedSamplingMessage.newBuilder().setTopA(0.5f));
+        Problem problem = refusal(order(false, r -> r.setPrompt("a").setSampling(sampling)));
+        assertThat(problem.field()).isEqualTo("top_a");
+        assertThat(problem.message()).contains("coordinator", "upgrade");
+    }
+
+    @Test
+    void extendedSamplingIsChecked() {
+        ExtendedSamplingMessage unknown =
+                ExtendedSamplingMessage.newBuilder().addSamplers("mirostat").build();
+        assertThat(refusal(sampled(s -> s.setExtended(unknown))).field()).isEqualTo("samplers");
+        TextBias infinite =
+                TextBias.newBuilder().setText("a").setBias(Float.POSITIVE_INFINITY).build();
+        assertThat(refusal(sampled(s -> s.addTextBias(infinite))).field()).isEqualTo("logit_bias");
     }
 
     @Test

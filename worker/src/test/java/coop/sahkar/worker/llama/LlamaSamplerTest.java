@@ -151,6 +151,7 @@ class LlamaSamplerTest {
                         library.samplers(),
                         new Candidates(LOGITS.length, arena),
                         MemorySegment.NULL,
+                        _ -> new byte[0],
                         sampling)) {
             assertThat(sampler.sample(logits(LOGITS), 6, NO_HISTORY)).isEqualTo(5);
             assertThat(sampler.sample(logits(LOGITS), 7, NO_HISTORY)).isEqualTo(3);
@@ -162,6 +163,7 @@ class LlamaSamplerTest {
                 library.samplers(),
                 new Candidates(LOGITS.length, arena),
                 MemorySegment.NULL,
+                _ -> new byte[0],
                 choice.sampling());
     }
 

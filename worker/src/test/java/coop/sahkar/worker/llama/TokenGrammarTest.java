@@ -62,6 +62,7 @@ class TokenGrammarTest {
                 library.samplers(),
                 new Candidates(vocabulary.size(), arena),
                 vocabulary.handle(),
+                vocabulary::written,
                 sampling);
     }
 

@@ -1,0 +1,46 @@
+package coop.sahkar.coordinator.routing;
+
+import coop.sahkar.coordinator.liveness.Attendance;
+import coop.sahkar.proto.Problem;
+import java.util.Collections;
+import java.util.List;
+import java.util.SortedSet;
+import java.util.stream.Collectors;
+
+/** The holders of a model that a request cannot use, because they lack extended sampling. */
+record OutdatedWorkers(SortedSet<String> ids) {
+    private static final int MAX_NAMED = 8;
+
+    /**
+     * @param extendedSampling whether the request needs it; if not, every worker qualifies
+     */
+    static OutdatedWorkers of(Attendance attendance, String modelId, boolean extendedSampling) {
+        return new OutdatedWorkers(
+                extendedSampling
+                        ? attendance.leases().withoutExtendedSampling(modelId)
+                        : Collections.emptySortedSet());
+    }
+
+    /** The offers of all other workers. */
+    List<StageOffer> removeFrom(List<StageOffer> offers) {
+        return offers.stream().filter(offer -> !ids.contains(offer.workerId())).toList();
+    }
+
+    /** Adds the {@link #advice} to a routing failure, if any worker was excluded. */
+    Problem explain(Problem problem) {
+        return ids.isEmpty()
+                ? problem
+                : new Problem(
+                        problem.kind(),
+                        problem.message() + " " + advice(),
+                        problem.field(),
+                        problem.retryAfterMillis());
+    }
+
+    /** A sentence for error messages. */
+    String advice() {
+        String named = ids.stream().limit(MAX_NAMED).collect(Collectors.joining(", "));
+        return "These workers are too old for the request's samplers and need an upgrade: %s%s."
+                .formatted(named, ids.size() > MAX_NAMED ? " and others" : "");
+    }
+}

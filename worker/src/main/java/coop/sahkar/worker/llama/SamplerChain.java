@@ -1,0 +1,181 @@
+package coop.sahkar.worker.llama;
+
+import coop.sahkar.proto.SamplerType;
+import coop.sahkar.worker.engine.Sampling;
+import java.lang.foreign.MemorySegment;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.IntFunction;
+
+/**
+ * The samplers that penalize, filter and rescale candidates, in the order that a request asks for.
+ * No step carries state from one position to the next: its effect depends only on the candidates,
+ * the seed, the position and the earlier tokens.
+ */
+final class SamplerChain implements AutoCloseable {
+    /** Separates XTC's random numbers from those that select tokens. Part of the protocol. */
+    private static final long XTC_STREAM = 0x5854_4300_0000_0000L;
+
+    /** llama.cpp divides logits by the dynamic temperature; values near 0 would overflow them. */
+    private static final float MIN_DYNAMIC_TEMPERATURE = 1e-4f;
+
+    /**
+     * Further below the highest logit, a probability may round to 0, which makes the entropy in
+     * llama.cpp's typical sampler NaN.
+     */
+    private static final double MAX_TYPICAL_GAP = 70;
+
+    private interface Step {
+        void apply(int position, int[] history);
+    }
+
+    private final SamplerCalls calls;
+    private final Candidates candidates;
+    private final Sampling sampling;
+    private final Sampling.Extended extended;
+    private final List<Step> steps = new ArrayList<>();
+    private final List<Runnable> cleanup = new ArrayList<>();
+
+    /**
+     * @param tokenText the text of a token, control tokens included
+     */
+    SamplerChain(
+            SamplerCalls calls,
+            Candidates candidates,
+            IntFunction<byte[]> tokenText,
+            Sampling sampling) {
+        this.calls = calls;
+        this.candidates = candidates;
+        this.sampling = sampling;
+        extended = sampling.extended();
+        for (SamplerType type : order()) {
+            if (isOn(type)) {
+                steps.add(open(type, tokenText));
+            }
+        }
+    }
+
+    private List<SamplerType> order() {
+        if (!extended.order().isEmpty()) {
+            return extended.order().stream()
+                    .map(name -> SamplerType.named(name).orElseThrow())
+                    .toList();
+        }
+        return isGreedy()
+                ? List.of(SamplerType.PENALTIES, SamplerType.DRY)
+                : List.of(SamplerType.values());
+    }
+
+    /** Whether the token is the likeliest one after penalties, so that no filter has to run. */
+    boolean isGreedy() {
+        return sampling.temperature() == 0
+                && extended.dynatempRange() == 0
+                && extended.xtcProbability() == 0
+                && extended.order().isEmpty();
+    }
+
+    /** Whether it leaves the candidates unchanged. */
+    boolean isEmpty() {
+        return steps.isEmpty();
+    }
+
+    private boolean isOn(SamplerType type) {
+        return switch (type) {
+            case PENALTIES -> Penalties.areOn(sampling);
+            case DRY -> extended.dry().multiplier() > 0;
+            case TOP_N_SIGMA -> extended.topNSigma() > 0;
+            case TOP_K -> sampling.topK() > 0;
+            case TOP_A -> extended.topA() > 0;
+            case TYP_P -> sampling.typicalP() < 1;
+            case TOP_P -> sampling.topP() < 1;
+            case MIN_P -> sampling.minP() > 0;
+            case XTC -> extended.xtcProbability() > 0;
+            case TEMPERATURE -> sampling.temperature() != 1 || extended.dynatempRange() > 0;
+        };
+    }
+
+    private Step open(SamplerType type, IntFunction<byte[]> tokenText) {
+        int minKeep = Math.max(1, extended.minKeep());
+        return switch (type) {
+            case PENALTIES -> penalties();
+            case DRY -> dry(new DryPenalty(extended.dry(), tokenText));
+            // b4916 counts logits of minus infinity in the standard deviation.
+            case TOP_N_SIGMA ->
+                    after(candidates::dropImpossible, own(calls.topNSigma(extended.topNSigma())));
+            case TOP_K -> own(calls.topK(sampling.topK()));
+            case TOP_A -> (_, _) -> topA();
+            case TYP_P ->
+                    after(
+                            () -> candidates.keepWithin(MAX_TYPICAL_GAP),
+                            own(calls.typical(sampling.typicalP(), minKeep)));
+            case TOP_P -> own(calls.topP(sampling.topP(), minKeep));
+            case MIN_P -> own(calls.minP(sampling.minP(), minKeep));
+            case XTC -> xtc(own(calls.xtc(extended.xtcThreshold(), minKeep)));
+            case TEMPERATURE -> temperature();
+        };
+    }
+
+    /** A step that applies one of llama.cpp's samplers, which is freed with this chain. */
+    private Step own(MemorySegment sampler) {
+        cleanup.add(() -> calls.free(sampler));
+        return (_, _) -> calls.apply(sampler, candidates.array());
+    }
+
+    private static Step after(Runnable preparation, Step step) {
+        return (position, history) -> {
+            preparation.run();
+            step.apply(position, history);
+        };
+    }
+
+    private Step penalties() {
+        Penalties penalties = new Penalties(calls, candidates.vocabulary(), sampling);
+        cleanup.add(penalties::close);
+        return (position, history) -> penalties.apply(candidates.array(), position, history);
+    }
+
+    private Step dry(DryPenalty dry) {
+        return (position, history) -> candidates.penalize(dry.at(position, history));
+    }
+
+    /** Keeps p >= a * max(p)^2, as KoboldCpp does; llama.cpp has no top-a. */
+    private void topA() {
+        candidates.keepWithin(-Math.log(extended.topA() * candidates.maxProbability()));
+    }
+
+    private Step xtc(Step exclude) {
+        return (position, history) -> {
+            double coin = PositionRandom.unit(sampling.seed() ^ XTC_STREAM, position);
+            if (coin < extended.xtcProbability()) {
+                exclude.apply(position, history);
+            }
+        };
+    }
+
+    private Step temperature() {
+        float temperature = sampling.temperature();
+        float range = extended.dynatempRange();
+        if (range == 0) {
+            return temperature == 0
+                    ? (_, _) -> candidates.only(candidates.likeliest())
+                    : own(calls.temperature(temperature));
+        }
+        float min = Math.max(temperature - range, MIN_DYNAMIC_TEMPERATURE);
+        float max = Math.max(temperature + range, min);
+        return own(
+                calls.dynamicTemperature(
+                        (max + min) / 2, (max - min) / 2, extended.dynatempExponent()));
+    }
+
+    /** Applies every step to the candidates for the token at {@code position}. */
+    void apply(int position, int[] history) {
+        for (Step step : steps) {
+            step.apply(position, history);
+        }
+    }
+
+    @Override
+    public void close() {
+        cleanup.forEach(Runnable::run);
+    }
+}
