@@ -130,6 +130,9 @@ public final class Limits {
     /** Version of the protocol spoken here; raised when an older peer would misread a message. */
     public static final int PROTOCOL_VERSION = 3;
 
+    /** Shards assigned to one worker. A worker rejects a larger assignment as a whole. */
+    public static final int MAX_ASSIGNED_SHARDS = 256;
+
     /** Shards on its disk that a worker lists; it has a handful. */
     public static final int MAX_HELD_SHARDS = 1024;
 

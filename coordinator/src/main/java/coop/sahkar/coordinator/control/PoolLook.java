@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.liveness.Attendance;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
+import coop.sahkar.coordinator.placement.PlacedMemory;
 import coop.sahkar.coordinator.placement.SessionRoom;
 import coop.sahkar.coordinator.routing.Readiness;
 import coop.sahkar.coordinator.routing.RepairLog;
@@ -22,6 +23,7 @@ import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
 import coop.sahkar.proto.v1.WorkerStatus;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeSet;
@@ -94,8 +96,11 @@ public final class PoolLook {
         for (WorkerRecord worker : state.workers().values()) {
             status.addWorkers(worker(state, presence, assignments, worker));
         }
+        Map<String, Long> memory = PlacedMemory.byModel(state);
         for (ModelRecord model : state.models().values()) {
-            status.addModels(coverage(model, readiness(state, presence, model)));
+            status.addModels(
+                    coverage(model, readiness(state, presence, model)).toBuilder()
+                            .setMemoryBytes(memory.getOrDefault(model.id(), 0L)));
         }
         return status.build();
     }

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.routing.Coverage;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.List;
 import java.util.Locale;
@@ -16,6 +17,9 @@ final class Explanation {
 
     /** Workers that are named at most. */
     private static final int MOST_NAMED = 3;
+
+    private static final String WITHDRAW =
+            " Or remove another model with \"sahkar models withdraw NAME\", which takes effect after the pool's notice period.";
 
     private Explanation() {}
 
@@ -37,6 +41,10 @@ final class Explanation {
         List<Span> lost = holding.unobtainable();
         if (!lost.isEmpty()) {
             return lost(model, lost);
+        }
+        if (able.stream().allMatch(Load::atShardLimit)) {
+            return "%s cannot be placed: every worker holds the maximum of %d shards. Start another worker.%s"
+                    .formatted(model.name(), Limits.MAX_ASSIGNED_SHARDS, WITHDRAW);
         }
         String shortfall = memory(holding, able, kvCells);
         return able.size() == here.size()
@@ -86,8 +94,15 @@ final class Explanation {
                         + (stages - 1) * holding.costs().bufferBytes(false, kvCells);
         long free = loads.stream().mapToLong(l -> Math.max(0, l.freeBytes())).sum();
         if (free < needed) {
-            return "%s needs %s more memory: it takes %s, and %s. Lend more, or start another worker."
-                    .formatted(model.name(), size(needed - free), size(needed), lent(loads, free));
+            boolean others =
+                    loads.stream().anyMatch(load -> load.shards().size() > load.parts(holding));
+            return "%s needs %s more memory: it takes %s, and %s. Lend more, or start another worker.%s"
+                    .formatted(
+                            model.name(),
+                            size(needed - free),
+                            size(needed),
+                            lent(loads, free),
+                            others ? WITHDRAW : "");
         }
         long weights = holding.costs().weightBytes(all);
         List<Load> small = loads.stream().filter(load -> load.diskRoom() < weights).toList();

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Span;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -72,8 +73,14 @@ final class Load {
         return worker.memoryBytes() + worker.cards().bytes();
     }
 
+    /** Memory left for shards: none at the shard limit, and negative beyond it. */
     long freeBytes() {
-        return freeBytes;
+        int freeSlots = Limits.MAX_ASSIGNED_SHARDS - shards.size();
+        return freeSlots > 0 ? freeBytes : Math.min(freeBytes, freeSlots);
+    }
+
+    boolean atShardLimit() {
+        return shards.size() >= Limits.MAX_ASSIGNED_SHARDS;
     }
 
     /**

@@ -7,21 +7,17 @@ import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.SpanMessage;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 
 /** Waits for the blocks of a model to be served, and shows how many are. */
 final class ModelWatch {
     private static final int POLL_MILLIS = 250;
 
-    /** Without progress for this long, the bar says what is missing. */
-    private static final int QUIET_SECONDS = 5;
-
     private ModelWatch() {}
 
     /**
-     * Waits until workers serve every block. Goes on waiting when the coordinator is away for a
-     * while.
+     * Waits until workers serve every block. Keeps waiting while no coordinator answers, and prints
+     * what it waits for.
      *
      * @throws CommandFailure if the model is withdrawn meanwhile
      */
@@ -29,47 +25,40 @@ final class ModelWatch {
             List<CoordinatorAddress> coordinators, Transport transport, String modelId)
             throws InterruptedException {
         try (Progress bar = Progress.of("Blocks served by workers", 1)) {
-            String said = "";
-            int polls = 0;
+            WaitReport report = new WaitReport();
+            long start = System.nanoTime();
             while (true) {
-                Optional<ModelCoverage> found = coverage(coordinators, transport, modelId);
-                if (found.isPresent()) {
-                    ModelCoverage model = found.get();
+                String reason;
+                try {
+                    ModelCoverage model =
+                            coverage(PoolCalls.status(coordinators, transport), modelId);
                     int missing = missing(model);
                     bar.at(model.getBlockCount() - missing, model.getBlockCount());
                     if (missing == 0) {
                         return;
                     }
-                    polls++;
-                    boolean quiet = polls * POLL_MILLIS >= QUIET_SECONDS * 1000;
-                    String why = model.getExplanation().replaceAll(" \\(\\d+ %\\)", "");
-                    if (quiet && !why.equals(said)) {
-                        said = why;
-                        bar.remark(said);
+                    reason = model.getExplanation();
+                } catch (CommandFailure failure) {
+                    if (failure.exitCode() == ExitCode.MODEL_NOT_FOUND) {
+                        throw failure;
                     }
+                    reason = String.valueOf(failure.getMessage());
                 }
+                long elapsedMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start);
+                report.line(reason, elapsedMillis).ifPresent(bar::remark);
                 TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
             }
         }
     }
 
-    private static Optional<ModelCoverage> coverage(
-            List<CoordinatorAddress> coordinators, Transport transport, String modelId) {
-        PoolStatus status;
-        try {
-            status = PoolCalls.status(coordinators, transport);
-        } catch (CommandFailure away) {
-            return Optional.empty();
-        }
-        Optional<ModelCoverage> found =
-                status.getModelsList().stream()
-                        .filter(model -> model.getModelId().equals(modelId))
-                        .findFirst();
-        if (found.isEmpty()) {
-            throw new CommandFailure(
-                    ExitCode.MODEL_NOT_FOUND, modelId + " was withdrawn from the pool.");
-        }
-        return found;
+    private static ModelCoverage coverage(PoolStatus status, String modelId) {
+        return status.getModelsList().stream()
+                .filter(model -> model.getModelId().equals(modelId))
+                .findFirst()
+                .orElseThrow(() ->
+                        new CommandFailure(
+                                ExitCode.MODEL_NOT_FOUND,
+                                modelId + " was withdrawn from the pool."));
     }
 
     private static int missing(ModelCoverage model) {

@@ -27,13 +27,16 @@ class InterruptedPublishIT {
                             .start();
             try {
                 await("publish to wait for workers")
-                        .until(() -> Files.readString(said).contains("Blocks served"));
+                        .until(() -> Files.readString(said).contains("waits for workers"));
                 publisher.destroy();
                 assertThat(publisher.waitFor()).isNotZero();
             } finally {
                 publisher.destroyForcibly();
             }
         }
-        assertThat(said).content().contains("Workers lack a part of", "publish it again");
+        assertThat(said)
+                .content()
+                .contains(
+                        "Blocks served", "Waiting (", "Workers lack a part of", "publish it again");
     }
 }

@@ -11,7 +11,6 @@ import org.jspecify.annotations.Nullable;
 
 /** Assignments as they come over the wire. */
 final class AssignmentAdapter {
-    private static final int MAX_SHARDS = 256;
     private static final int MAX_SOURCES = 256;
 
     private AssignmentAdapter() {}
@@ -22,10 +21,10 @@ final class AssignmentAdapter {
      * @throws IllegalArgumentException in a sentence, if it breaks the protocol
      */
     static Desired read(Assignment wire) {
-        if (wire.getShardsCount() > MAX_SHARDS) {
+        if (wire.getShardsCount() > Limits.MAX_ASSIGNED_SHARDS) {
             throw new IllegalArgumentException(
                     "an assignment of %d shards; at most %d are taken"
-                            .formatted(wire.getShardsCount(), MAX_SHARDS));
+                            .formatted(wire.getShardsCount(), Limits.MAX_ASSIGNED_SHARDS));
         }
         List<DesiredShard> shards = new ArrayList<>();
         for (AssignedShard shard : wire.getShardsList()) {
