@@ -3,6 +3,7 @@ package coop.sahkar.deploy.bench;
 import static java.util.Objects.requireNonNull;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.gguf.DefaultName;
 import coop.sahkar.worker.gguf.GgufException;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufTensor;
@@ -48,8 +49,7 @@ final class Parts implements AutoCloseable {
             ModelManifest manifest =
                     ManifestBuilder.build(
                             file,
-                            ManifestBuilder.nameOf(
-                                    file.model(), String.valueOf(model.getFileName())),
+                            DefaultName.of(file.model(), String.valueOf(model.getFileName())),
                             1,
                             Progress.NONE);
             StageOptions options = WholeModel.options(plan.threads(), plan.kvPositions());

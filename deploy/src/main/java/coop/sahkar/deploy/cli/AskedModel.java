@@ -6,7 +6,6 @@ import coop.sahkar.client.ModelInfo;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
-import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.store.ModelOrigin;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -35,7 +34,7 @@ final class AskedModel {
             throws InterruptedException {
         try (Lifetime lifetime = new Lifetime()) {
             ModelOrigin origin = lifetime.add(NamedModel.open(named, System.getenv(), note));
-            String name = ManifestBuilder.nameOf(origin.model(), origin.fileName());
+            String name = origin.defaultName();
             Optional<ModelInfo> there =
                     client.models().stream()
                             .filter(model -> model.name().equals(name))
@@ -53,13 +52,13 @@ final class AskedModel {
             note.accept(
                     RoomNeeded.sentence(
                             origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
-            String id = there.isPresent() ? there.get().id() : publish(origin, pool);
+            String id = there.isPresent() ? there.get().id() : publish(origin, pool, note);
             ModelWatch.untilServed(pool.addresses(), pool.transport(), id);
             return id;
         }
     }
 
-    private static String publish(ModelOrigin origin, PoolOptions pool)
+    private static String publish(ModelOrigin origin, PoolOptions pool, Consumer<String> note)
             throws InterruptedException {
         Transport transport = pool.publisherTransport();
         List<String> coordinators =
@@ -72,6 +71,7 @@ final class AskedModel {
                         Progress.ofBytes(
                                 "Reading " + origin.fileName(), origin.model().fileBytes());
                 Publication published = Publisher.publish(origin, options, bar::at)) {
+            published.warning().ifPresent(note);
             return published.modelId();
         } catch (StoreException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);

@@ -4,7 +4,9 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.deploy.cli.Finding.Urgency;
 import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.worker.gguf.GgufFileName;
 import coop.sahkar.worker.gguf.PartName;
+import coop.sahkar.worker.gguf.Sidecars;
 import coop.sahkar.worker.store.ModelOrigin;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -17,7 +19,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -123,7 +124,8 @@ final class MachineTools implements OperatorTools {
 
     /** Of a model in several files the first stands for all. */
     private static boolean model(String path) {
-        return path.toLowerCase(Locale.ROOT).endsWith(".gguf")
+        return GgufFileName.isGguf(path)
+                && !Sidecars.isSidecar(path)
                 && PartName.of(path).map(part -> part.number() == 1).orElse(true);
     }
 
@@ -147,6 +149,7 @@ final class MachineTools implements OperatorTools {
                                     at.advertisedHost())
                             .with(coordinator.transport());
             Publication published = Publisher.publish(origin, options, news::read);
+            published.warning().ifPresent(news::note);
             PublishCommand.withoutChat(published).ifPresent(news::note);
             return new Served(published);
         } catch (CommandFailure | StoreException e) {

@@ -1,9 +1,10 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.deploy.terminal.Amounts;
-import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.folder.ModelFolder;
+import coop.sahkar.worker.folder.OllamaStore;
+import coop.sahkar.worker.gguf.GgufFileName;
 import coop.sahkar.worker.gguf.GgufModel;
-import coop.sahkar.worker.gguf.PartName;
 import coop.sahkar.worker.hub.Hub;
 import coop.sahkar.worker.hub.HubModel;
 import coop.sahkar.worker.hub.HubName;
@@ -14,12 +15,10 @@ import coop.sahkar.worker.store.StoreException;
 import coop.sahkar.worker.web.HubEndpoint;
 import coop.sahkar.worker.web.Web;
 import java.io.IOException;
-import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -28,17 +27,15 @@ import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Opens the model that a person named: a file, or one at a hub. */
 final class NamedModel {
     private static final Duration CONNECT_TIME = Duration.ofSeconds(20);
     private static final int MOST_NAMED = 20;
 
-    /** Folders within folders: caches of hubs keep models that far down. */
-    private static final int MOST_DEPTH = 3;
-
     /** Models in other forms than GGUF. */
-    private static final Pattern OTHER_MODEL = Pattern.compile(".*\\.(safetensors|bin|pth?)");
+    private static final Pattern OTHER_MODEL = Pattern.compile("[^.].*\\.(safetensors|bin|pth?)");
 
     /** {@code qwen3:8b} and the like, which other programs take. */
     private static final Pattern BARE =
@@ -55,7 +52,7 @@ final class NamedModel {
      */
     static ModelOrigin open(String named, Map<String, String> environment, Consumer<String> note)
             throws InterruptedException {
-        return open(named, file(named), environment, note);
+        return open(named, file(named, environment), environment, note);
     }
 
     /**
@@ -76,7 +73,7 @@ final class NamedModel {
                 note.accept(
                         "%s, %s, architecture %s, licence %s"
                                 .formatted(
-                                        named,
+                                        file.get(),
                                         Amounts.bytes(model.fileBytes()),
                                         architecture(model),
                                         model.metadata()
@@ -97,13 +94,15 @@ final class NamedModel {
         }
     }
 
-    private static Optional<Path> file(String named) {
+    private static Optional<Path> file(String named, Map<String, String> environment) {
         try {
             Path path = Path.of(named);
             if (Files.isDirectory(path)) {
                 return Optional.of(modelIn(path));
             }
-            return Files.isReadable(path) ? Optional.of(path) : Optional.empty();
+            return Files.isReadable(path)
+                    ? Optional.of(path)
+                    : OllamaStore.find(named, environment);
         } catch (InvalidPathException e) {
             return Optional.empty();
         } catch (IOException e) {
@@ -112,57 +111,54 @@ final class NamedModel {
         }
     }
 
-    /** The only model in a folder, or in those within; one in several files counts once. */
+    /** The only model in a folder or its subfolders. */
     private static Path modelIn(Path folder) throws IOException {
-        TreeMap<String, Path> models = new TreeMap<>();
-        List<Path> level = List.of(folder);
-        for (int depth = 0; depth <= MOST_DEPTH && models.isEmpty(); depth++) {
-            List<Path> below = new ArrayList<>();
-            for (Path file : files(level)) {
-                String name = folder.relativize(file).toString();
-                if (GgufFile.mayBeModel(String.valueOf(file.getFileName()))) {
-                    models.putIfAbsent(PartName.of(name).map(PartName::stem).orElse(name), file);
-                } else if (Files.isDirectory(file)
-                        && Files.isReadable(file)
-                        && !Files.isHidden(file)) {
-                    below.add(file);
-                }
-            }
-            level = below;
+        ModelFolder found = ModelFolder.scan(folder);
+        if (found.models().size() == 1) {
+            return found.models().getFirst();
         }
-        if (models.size() == 1) {
-            return models.firstEntry().getValue();
+        if (!found.models().isEmpty()) {
+            throw usage(folder, "several models; name one of its files", found.models());
         }
-        if (models.isEmpty()) {
-            return files(List.of(folder)).stream()
-                    .filter(file -> OTHER_MODEL.matcher(file.toString()).matches())
-                    .findFirst() // what is wrong with it is said when it is opened
-                    .orElseThrow(() ->
-                            new CommandFailure(
-                                    ExitCode.USAGE,
-                                    "%s is a folder without a GGUF file; name a file, or a hub's model as hf.co/USER/REPO:Q4_K_M."
-                                            .formatted(folder)));
+        if (!found.unfinished().isEmpty()) {
+            throw usage(folder, "no complete model; finish the download", found.unfinished());
         }
-        throw new CommandFailure(
-                ExitCode.USAGE,
-                "%s is a folder with several models; name one of its files: %s."
-                        .formatted(
-                                folder,
-                                models.values().stream()
-                                        .limit(MOST_NAMED)
-                                        .map(file -> folder.relativize(file).toString())
-                                        .collect(Collectors.joining(", "))));
+        if (!found.sidecars().isEmpty()) {
+            throw usage(
+                    folder,
+                    "only draft models, projectors or importance matrices; download the model that they belong to",
+                    found.sidecars());
+        }
+        return files(folder).stream()
+                .filter(file -> OTHER_MODEL.matcher(String.valueOf(file.getFileName())).matches())
+                .findFirst() // what is wrong with it is said when it is opened
+                .orElseThrow(() ->
+                        new CommandFailure(
+                                ExitCode.USAGE,
+                                "%s is a folder without a GGUF file; name a file, or a hub's model as hf.co/USER/REPO:Q4_K_M."
+                                        .formatted(folder)));
     }
 
-    private static List<Path> files(List<Path> folders) throws IOException {
-        List<Path> files = new ArrayList<>();
-        for (Path folder : folders) {
-            try (DirectoryStream<Path> some = Files.newDirectoryStream(folder)) {
-                some.forEach(files::add);
-            }
+    private static CommandFailure usage(Path folder, String contents, List<Path> files) {
+        Path base = folder.toAbsolutePath().normalize();
+        String names =
+                files.stream()
+                        .limit(MOST_NAMED)
+                        .map(file -> base.relativize(file.toAbsolutePath().normalize()).toString())
+                        .collect(Collectors.joining(", "));
+        String more =
+                files.size() > MOST_NAMED
+                        ? " and %d more".formatted(files.size() - MOST_NAMED)
+                        : "";
+        return new CommandFailure(
+                ExitCode.USAGE,
+                "%s is a folder with %s: %s%s.".formatted(folder, contents, names, more));
+    }
+
+    private static List<Path> files(Path folder) throws IOException {
+        try (Stream<Path> files = Files.list(folder)) {
+            return files.sorted().toList();
         }
-        files.sort(null);
-        return files;
     }
 
     /** What a person did who named neither a file nor a model of a hub. */
@@ -193,10 +189,10 @@ final class NamedModel {
         Map<String, String> there = new TreeMap<>();
         try {
             Path meant = Path.of(named).toAbsolutePath();
-            for (Path file : files(List.of(meant.resolveSibling("")))) {
+            for (Path file : files(meant.resolveSibling(""))) {
                 String name = String.valueOf(file.getFileName());
                 String small = name.toLowerCase(Locale.ROOT);
-                if (small.endsWith(".gguf")) {
+                if (GgufFileName.isGguf(name)) {
                     there.put(small, name);
                 }
             }

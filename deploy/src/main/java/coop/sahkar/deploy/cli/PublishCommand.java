@@ -50,6 +50,7 @@ final class PublishCommand extends Subcommand {
             paramLabel = "MODEL",
             description = {
                 "A GGUF file, or a folder with one; of a model in several files (NAME-00001-of-00003.gguf) any, with the others beside it.",
+                "Or a model that Ollama has pulled on this machine, such as qwen3:8b.",
                 "Or hf.co/USER/REPO, with :Q4_K_M or /FILE.gguf behind it if there are several, or the address of its page."
             })
     private String named = "";
@@ -58,7 +59,8 @@ final class PublishCommand extends Subcommand {
             names = "--name",
             paramLabel = "NAME",
             defaultValue = "",
-            description = "What the model shall be called. Default: made of the file's name.")
+            description =
+                    "What the model shall be called. Default: the file's name, or for a generic one the repository's or the model's own.")
     private String name = "";
 
     @Option(
@@ -121,6 +123,7 @@ final class PublishCommand extends Subcommand {
                                             ? "Published already"
                                             : "Published",
                                     published.modelId()));
+            published.warning().ifPresent(this::note);
             withoutChat(published).ifPresent(this::note);
             if (serve || urls.isEmpty()) {
                 if (!serve) {

@@ -3,6 +3,7 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.coordinator.page.Machines;
 import coop.sahkar.deploy.terminal.Amounts;
 import coop.sahkar.proto.Span;
+import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
@@ -32,8 +33,7 @@ final class RoomNeeded {
      * @throws CommandFailure if no pool could serve it
      */
     static String sentence(ModelOrigin origin, String name, PoolStatus pool) {
-        String called =
-                name.isEmpty() ? ManifestBuilder.nameOf(origin.model(), origin.fileName()) : name;
+        String called = name.isEmpty() ? origin.defaultName() : name;
         try {
             new ManifestBuilder(origin.model(), called, "").check();
             return sentence(ModelSizes.of(origin.model()), called, pool);
@@ -57,7 +57,7 @@ final class RoomNeeded {
             return takes + ". No worker is here: it answers once workers lend as much.";
         }
         long lent = workers.stream().mapToLong(Machines::lentBytes).sum();
-        long used = usedByOthers(workers, name);
+        long used = Math.max(memoryOfOthers(pool, name), usedByOthers(workers, name));
         String there =
                 "%s %s%s"
                         .formatted(
@@ -91,7 +91,15 @@ final class RoomNeeded {
         return largest;
     }
 
-    /** Weights of each part once: further copies give way to a model that has none. */
+    /** Includes KV caches and buffers, which outweigh the weights of a small model. */
+    private static long memoryOfOthers(PoolStatus pool, String name) {
+        return pool.getModelsList().stream()
+                .filter(model -> !model.getModelId().startsWith(name + "@"))
+                .mapToLong(ModelCoverage::getMemoryBytes)
+                .sum();
+    }
+
+    /** The weights of each shard, without replicas: all that older coordinators report. */
     private static long usedByOthers(List<WorkerStatus> workers, String name) {
         Map<String, Long> parts = new TreeMap<>();
         for (WorkerStatus worker : workers) {

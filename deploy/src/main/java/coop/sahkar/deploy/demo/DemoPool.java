@@ -220,6 +220,7 @@ public final class DemoPool implements AutoCloseable {
                             .withBind(new InetSocketAddress(host(), 0), host());
             publication = Publisher.publish(model, options, Progress.NONE);
             modelId = publication.modelId();
+            publication.warning().ifPresent(step);
             step.accept("workers fetch and load their parts");
             watch.await("the model to be served", this::whole, step);
         } catch (IOException | StoreException e) {

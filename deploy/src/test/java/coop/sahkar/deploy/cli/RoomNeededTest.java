@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.proto.Cuts;
 import coop.sahkar.proto.ShardBuffers;
+import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.SpanMessage;
@@ -71,6 +72,24 @@ class RoomNeededTest {
                 .doesNotContain("more are lent");
         WorkerStatus.Builder own = worker(8).addShards(shard("large@1", 5));
         assertThat(said(1, own, own)).doesNotContain("other models");
+    }
+
+    @Test
+    void kvCachesAndBuffersOfOtherModelsCount() {
+        PoolStatus pool =
+                PoolStatus.newBuilder()
+                        .addWorkers(worker(16).addShards(shard("other@1", 1)))
+                        .addModels(
+                                ModelCoverage.newBuilder()
+                                        .setModelId("other@1")
+                                        .setMemoryBytes(9 * GIB))
+                        .addModels(
+                                ModelCoverage.newBuilder()
+                                        .setModelId("large@1")
+                                        .setMemoryBytes(GIB))
+                        .build();
+        assertThat(RoomNeeded.sentence(model(1), "large", pool))
+                .endsWith("other models use 9.0 GiB. It answers once 3.0 GiB more are lent.");
     }
 
     @Test

@@ -142,8 +142,18 @@ class ArchitecturesIT {
                                 TensorType.F32,
                                 List.of(4L, 2L)));
             }
-            GgufWriter.write(
-                    GgufLayout.of(file.metadata(), slots), (_, _, _) -> false, many, Progress.NONE);
+            GgufWriter.TensorData weights =
+                    (index, offset, destination) -> {
+                        if (index >= file.tensors().size()) {
+                            return false;
+                        }
+                        destination.put(
+                                file.data(file.tensors().get(index))
+                                        .asSlice(offset, destination.remaining())
+                                        .asByteBuffer());
+                        return true;
+                    };
+            GgufWriter.write(GgufLayout.of(file.metadata(), slots), weights, many, Progress.NONE);
         }
         pool().awaitPresent(STAGES);
         pool().publish(many, STAGES);

@@ -8,11 +8,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * A GGUF file (version 2 or 3, little-endian), or all files of a model that comes in several,
@@ -20,10 +21,6 @@ import java.util.regex.Pattern;
  * many threads; closing while another thread reads throws in one of the two.
  */
 public final class GgufFile implements AutoCloseable {
-    /** Files that lie beside models: eyes and ears, and statistics for quantizing. */
-    private static final Pattern OF_A_MODEL =
-            Pattern.compile("(?i)(?!.*(?:mmproj|imatrix)).*\\.gguf");
-
     private final Path path;
     private final Arena arena;
     private final List<Mapped> parts;
@@ -53,11 +50,6 @@ public final class GgufFile implements AutoCloseable {
         model.tensors().forEach(tensor -> byName.put(tensor.name(), tensor));
     }
 
-    /** Whether a file's name, without folders, is one that files with models have. */
-    public static boolean mayBeModel(String name) {
-        return OF_A_MODEL.matcher(name).matches();
-    }
-
     /**
      * Maps and checks a file.
      *
@@ -85,30 +77,42 @@ public final class GgufFile implements AutoCloseable {
             throws IOException {
         Path path = given.path();
         PartName name =
-                PartName.of(String.valueOf(path.getFileName()))
+                PartName.of(GgufFileName.original(String.valueOf(path.getFileName())))
                         .filter(found -> found.count() == count)
                         .orElseThrow(() ->
                                 new GgufException(
                                         "%s is one of %d files of a model, and its name does not say so; call them NAME-00001-of-%05d.gguf and so on"
                                                 .formatted(path, count, count)));
-        List<String> missing =
-                name.all().stream()
-                        .filter(part -> !Files.isReadable(path.resolveSibling(part)))
-                        .filter(part -> !part.equals(name.part(name.number())))
-                        .toList();
+        List<Path> paths = new ArrayList<>();
+        List<String> missing = new ArrayList<>();
+        for (int i = 1; i <= count; i++) {
+            String part = name.part(i);
+            Optional<Path> found = i == name.number() ? Optional.of(path) : sibling(path, part);
+            found.ifPresentOrElse(paths::add, () -> missing.add(part));
+        }
         if (!missing.isEmpty()) {
             throw new GgufException(
                     "%s is part %d of a model in %d files; fetch those that are not beside it: %s"
                             .formatted(path, name.number(), count, String.join(", ", missing)));
         }
         List<Mapped> parts = new ArrayList<>();
-        for (int i = 1; i <= count; i++) {
-            parts.add(
-                    i == name.number()
-                            ? given
-                            : Mapped.of(path.resolveSibling(name.part(i)), arena));
+        for (Path part : paths) {
+            parts.add(part.equals(path) ? given : Mapped.of(part, arena));
         }
         return parts;
+    }
+
+    /** Finds a part under its own name, or else with a copy suffix or an upper-case extension. */
+    private static Optional<Path> sibling(Path path, String name) throws IOException {
+        if (Files.isReadable(path.resolveSibling(name))) {
+            return Optional.of(path.resolveSibling(name));
+        }
+        try (Stream<Path> files = Files.list(path.toAbsolutePath().resolveSibling(""))) {
+            return files.filter(file ->
+                            GgufFileName.original(String.valueOf(file.getFileName())).equals(name))
+                    .filter(Files::isReadable)
+                    .min(Comparator.naturalOrder());
+        }
     }
 
     /** As it was opened. */
@@ -166,8 +170,8 @@ public final class GgufFile implements AutoCloseable {
         throw new IllegalArgumentException(tensor.name() + " is of another file");
     }
 
-    /** SHA-256 of each tensor's data in hex, in the file's order. Reads all of it. */
-    public List<String> digests(int threads, Progress progress)
+    /** Reads all tensor data and returns a summary of each tensor, in the file's order. */
+    public List<TensorSummary> scan(int threads, Progress progress)
             throws IOException, InterruptedException {
         return TensorDigests.of(this, threads, progress);
     }

@@ -1,17 +1,10 @@
 package coop.sahkar.worker.gguf;
 
-import coop.sahkar.proto.Limits;
 import java.io.IOException;
-import java.lang.Character.UnicodeScript;
-import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
-import java.text.Normalizer;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.Locale;
-import java.util.stream.Stream;
-import java.util.zip.CRC32;
 
 /** Makes the manifest of a model. */
 public final class ManifestBuilder {
@@ -22,7 +15,7 @@ public final class ManifestBuilder {
     /**
      * Describes a model; nothing is read yet.
      *
-     * @param name what the model shall be called; {@link #nameOf} makes one
+     * @param name what the model shall be called; {@link DefaultName} makes one
      * @param chatTemplate to be used instead of the one that the model brings; empty: that one
      */
     public ManifestBuilder(GgufModel model, String name, String chatTemplate) {
@@ -40,7 +33,7 @@ public final class ManifestBuilder {
             throws IOException, InterruptedException {
         ManifestBuilder builder = new ManifestBuilder(file.model(), name, "");
         builder.check();
-        return builder.build(file.digests(threads, progress));
+        return builder.build(TensorSummary.digests(file.scan(threads, progress)));
     }
 
     /**
@@ -122,44 +115,5 @@ public final class ManifestBuilder {
                 model.metadata().encodedBytes(),
                 ModelDigest.hex(digest),
                 model.metadata().keys().size());
-    }
-
-    /**
-     * What to call a model: as its file, in the characters that may stand in a name, and in lower
-     * case. Where the file's name is in another script, as the model calls itself; where that is,
-     * too, by a number, so that no two such models are taken for versions of one.
-     */
-    public static String nameOf(GgufModel model, String fileName) {
-        String file = fileName;
-        if (file.toLowerCase(Locale.ROOT).endsWith(".gguf")) {
-            file =
-                    PartName.of(file)
-                            .map(PartName::stem)
-                            .orElse(file.substring(0, file.length() - ".gguf".length()));
-        }
-        CRC32 number = new CRC32();
-        number.update(file.getBytes(StandardCharsets.UTF_8));
-        String name =
-                Stream.of(file, model.metadata().text("general.name").orElse(""))
-                        .filter(ManifestBuilder::inLatin)
-                        .map(ManifestBuilder::plain)
-                        .filter(plain -> !plain.isEmpty())
-                        .findFirst()
-                        .orElse("model-" + Long.toHexString(number.getValue()));
-        return name.substring(0, Math.min(name.length(), Limits.MAX_MODEL_NAME));
-    }
-
-    private static boolean inLatin(String name) {
-        return name.codePoints()
-                .filter(Character::isLetter)
-                .allMatch(letter -> UnicodeScript.of(letter) == UnicodeScript.LATIN);
-    }
-
-    private static String plain(String name) {
-        return Normalizer.normalize(name, Normalizer.Form.NFD)
-                .replaceAll("\\p{M}", "")
-                .toLowerCase(Locale.ROOT)
-                .replaceAll("[^a-z0-9._-]+", "-")
-                .replaceAll("^[^a-z0-9]+|[^a-z0-9]+$", "");
     }
 }

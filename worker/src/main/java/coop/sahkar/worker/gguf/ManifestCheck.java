@@ -194,6 +194,24 @@ public final class ManifestCheck {
             }
         }
         refuseMissing(shape, blocks, others);
+        if (shape.grain() != shape.blockCount()) {
+            checkOutputScales();
+        }
+    }
+
+    /** llama.cpp loads these scales only for an NVFP4 output matrix, and aborts if that is tied. */
+    private void checkOutputScales() throws GgufException {
+        boolean nvfp4 =
+                manifest.tensor(TensorNames.OUTPUT)
+                        .filter(output -> output.type() == TensorType.NVFP4)
+                        .isPresent();
+        for (TensorEntry tensor : manifest.tensors()) {
+            refuseIf(
+                    TensorNames.OUTPUT_SCALES.contains(tensor.name())
+                            && !(nvfp4 && tensor.shape().equals(List.of(1L))),
+                    "the tensor %s must be a single value that scales an NVFP4 %s"
+                            .formatted(tensor.name(), TensorNames.OUTPUT));
+        }
     }
 
     private void refuseMissing(ModelShape shape, List<Set<String>> blocks, Set<String> others)

@@ -28,6 +28,9 @@ final class OtherFile {
                 "<",
                 "it is a web page; fetch the file itself, whose address has /resolve/ where the page's has"
                         + " /blob/");
+        KNOWN.put(
+                "\0\5\26\7",
+                "it is a metadata file of macOS; name the file without the leading \"._\"");
         KNOWN.put("PK", "it is a model of PyTorch, or an archive; " + CONVERTED);
         for (String magic : List.of("tjgg", "fmgg", "lmgg", "algg")) {
             KNOWN.put(magic, "it is in a format older than GGUF; take a newer file of that model");

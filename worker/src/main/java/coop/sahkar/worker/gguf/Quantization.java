@@ -24,18 +24,29 @@ final class Quantization {
 
     /** The name of the mixture where the file says so truly, else the type most bytes are in. */
     static String label(Metadata metadata, List<TensorEntry> tensors) {
-        TensorType dominant = dominant(tensors);
+        Map<TensorType, Long> bytes = new EnumMap<>(TensorType.class);
+        tensors.forEach(tensor -> add(bytes, tensor.name(), tensor.type(), tensor.bytes()));
+        return label(metadata, dominant(bytes));
+    }
+
+    static String label(GgufModel model) {
+        Map<TensorType, Long> bytes = new EnumMap<>(TensorType.class);
+        model.tensors().forEach(tensor -> add(bytes, tensor.name(), tensor.type(), tensor.bytes()));
+        return label(model.metadata(), dominant(bytes));
+    }
+
+    private static String label(Metadata metadata, TensorType dominant) {
         String mixture = MIXTURES.get(metadata.whole("general.file_type").orElse(-1));
         return mixture != null && mixture.startsWith(dominant.name()) ? mixture : dominant.name();
     }
 
-    private static TensorType dominant(List<TensorEntry> tensors) {
-        Map<TensorType, Long> bytes = new EnumMap<>(TensorType.class);
-        for (TensorEntry tensor : tensors) {
-            if (TensorNames.block(tensor.name()).isPresent()) {
-                bytes.merge(tensor.type(), tensor.bytes(), Long::sum);
-            }
+    private static void add(Map<TensorType, Long> sums, String name, TensorType type, long bytes) {
+        if (TensorNames.block(name).isPresent()) {
+            sums.merge(type, bytes, Long::sum);
         }
+    }
+
+    private static TensorType dominant(Map<TensorType, Long> bytes) {
         return bytes.entrySet().stream()
                 .max(Map.Entry.comparingByValue())
                 .map(Map.Entry::getKey)

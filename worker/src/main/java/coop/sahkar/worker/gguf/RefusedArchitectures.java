@@ -10,6 +10,9 @@ final class RefusedArchitectures {
 
     private static final String OTHERS = "one of the architectures llama, qwen3, gemma3 or gpt-oss";
 
+    /** Draft heads for speculative decoding, which cannot run without their model. */
+    static final Set<String> DRAFTS = Set.of("eagle3", "dflash", "gemma4-assistant");
+
     static {
         reason(
                 "it keeps a recurrent state, which cannot be taken back to an earlier position",
@@ -48,6 +51,10 @@ final class RefusedArchitectures {
                 "it only sees pictures or hears for another model",
                 "that model's own file, whose name has no mmproj in it",
                 Set.of("clip"));
+        reason(
+                "it only drafts tokens from another model's hidden states",
+                "that model's own file",
+                DRAFTS);
         reason(
                 "it makes pictures or films, and pools make text",
                 OTHERS,

@@ -124,7 +124,7 @@ public final class ShardPlan {
             embeddingAndOutput();
             for (TensorEntry tensor : manifest.tensors()) {
                 OptionalInt block = TensorNames.block(tensor.name());
-                if (block.isEmpty() && inEveryShard(tensor.name())) {
+                if (block.isEmpty() && includes(tensor.name())) {
                     chosen.add(new ShardPiece.Copy(tensor, tensor.name()));
                 } else if (block.isPresent() && span.contains(block.getAsInt())) {
                     String suffix = TensorNames.inBlock(tensor.name());
@@ -136,17 +136,23 @@ public final class ShardPlan {
             return chosen;
         }
 
-        /** Of a model that is not cut, everything. */
-        private boolean inEveryShard(String name) {
+        /** Whether a tensor outside the blocks is copied as it is. An unsplit model has all. */
+        private boolean includes(String name) {
             boolean whole = span.length() == manifest.blockCount();
             return TensorNames.SHARED.contains(name)
+                    || (tail && TensorNames.OUTPUT_SCALES.contains(name))
                     || (whole && !Set.of(TensorNames.EMBEDDING, TensorNames.OUTPUT).contains(name));
         }
 
         private void embeddingAndOutput() {
             TensorEntry embedding = manifest.tensor(TensorNames.EMBEDDING).orElseThrow();
             TensorEntry output = manifest.tensor(TensorNames.OUTPUT).orElse(embedding);
-            boolean ownOutput = outputRequired || (tail && span.isHead() && !manifest.tied());
+            // llama.cpp aborts if the embedding stands for an output matrix that has scales.
+            boolean scaled =
+                    TensorNames.OUTPUT_SCALES.stream()
+                            .anyMatch(name -> manifest.tensor(name).isPresent());
+            boolean ownOutput =
+                    outputRequired || (tail && (span.isHead() || scaled) && !manifest.tied());
             if (span.isHead()) {
                 chosen.add(new ShardPiece.Copy(embedding, TensorNames.EMBEDDING));
             } else if (tail && !ownOutput) {

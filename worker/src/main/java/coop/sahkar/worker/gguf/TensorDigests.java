@@ -2,7 +2,6 @@ package coop.sahkar.worker.gguf;
 
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
-import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
@@ -26,21 +25,21 @@ final class TensorDigests {
         this.total = file.tensors().stream().mapToLong(GgufTensor::bytes).sum();
     }
 
-    /** SHA-256 of each tensor's data in hex, in the order of the file. */
-    static List<String> of(GgufFile file, int threads, Progress progress)
+    /** Summaries in the order of the file. */
+    static List<TensorSummary> of(GgufFile file, int threads, Progress progress)
             throws IOException, InterruptedException {
         return new TensorDigests(file, progress).all(threads);
     }
 
-    private List<String> all(int threads) throws IOException, InterruptedException {
+    private List<TensorSummary> all(int threads) throws IOException, InterruptedException {
         ExecutorService executor = Executors.newFixedThreadPool(Math.max(1, threads));
         try {
-            List<Future<String>> pending = new ArrayList<>();
+            List<Future<TensorSummary>> pending = new ArrayList<>();
             for (GgufTensor tensor : file.tensors()) {
                 pending.add(executor.submit(() -> one(tensor)));
             }
-            List<String> digests = new ArrayList<>();
-            for (Future<String> one : pending) {
+            List<TensorSummary> digests = new ArrayList<>();
+            for (Future<TensorSummary> one : pending) {
                 digests.add(one.get());
             }
             return digests;
@@ -52,17 +51,17 @@ final class TensorDigests {
         }
     }
 
-    private String one(GgufTensor tensor) throws InterruptedException {
-        MessageDigest digest = ModelDigest.sha256();
+    private TensorSummary one(GgufTensor tensor) throws InterruptedException {
+        TensorScan scan = new TensorScan(tensor);
         MemorySegment data = file.data(tensor);
         for (long offset = 0; offset < tensor.bytes(); offset += PART_BYTES) {
             if (Thread.interrupted()) {
                 throw new InterruptedException("digesting was given up");
             }
             long part = Math.min(PART_BYTES, tensor.bytes() - offset);
-            digest.update(data.asSlice(offset, part).asByteBuffer());
+            scan.update(data.asSlice(offset, part).asByteBuffer());
             progress.at(done.addAndGet(part), total);
         }
-        return ModelDigest.hex(digest);
+        return scan.finish();
     }
 }

@@ -9,6 +9,9 @@ public final class TensorNames {
     static final String OUTPUT = "output.weight";
     static final String OUTPUT_NORM = "output_norm.weight";
 
+    /** Per-tensor scales of an NVFP4 output matrix. */
+    static final Set<String> OUTPUT_SCALES = Set.of("output.scale", "output.input_scale");
+
     /** How lfm2 calls it. */
     static final String OUTPUT_NORM_LFM2 = "token_embd_norm.weight";
 
@@ -59,6 +62,7 @@ public final class TensorNames {
     static boolean known(String name) {
         return name.equals(EMBEDDING)
                 || name.equals(OUTPUT)
+                || OUTPUT_SCALES.contains(name)
                 || (SHARED.contains(name) && !name.equals(POSITIONS));
     }
 }

@@ -1,16 +1,16 @@
 package coop.sahkar.worker.hub;
 
-import coop.sahkar.worker.gguf.GgufFile;
+import coop.sahkar.worker.gguf.GgufFileName;
 import coop.sahkar.worker.gguf.PartName;
+import coop.sahkar.worker.gguf.Sidecars;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 
 /** The models that a repository's GGUF files are, and which of them is meant. */
 final class Choices {
@@ -18,23 +18,24 @@ final class Choices {
     private static final List<String> USUAL =
             List.of(
                     "Q4_K_M",
+                    "UD-Q4_K_M",
                     "MXFP4",
                     "MXFP4_MOE",
                     "Q4_K_XL",
                     "UD-Q4_K_XL",
                     "Q4_K_S",
+                    "UD-Q4_K_S",
                     "Q4_0",
                     "IQ4_XS",
+                    "UD-IQ4_XS",
                     "Q5_K_M",
+                    "UD-Q5_K_M",
                     "Q6_K",
+                    "UD-Q6_K",
                     "Q8_0",
                     "BF16",
                     "F16",
                     "F32");
-
-    private static final Pattern QUANTIZATION =
-            Pattern.compile(
-                    "(?<![A-Z0-9])((UD-)?(I?Q\\d(_[A-Z0-9]+)*|TQ\\d_\\d|MXFP4(_MOE)?|NVFP4)|BF16|F16|F32|FP16)(?![A-Z0-9])");
 
     /** One model: its files, in order. */
     record Choice(String quantization, List<HubFile> files) {
@@ -52,34 +53,30 @@ final class Choices {
 
     private final HubName name;
     private final List<Choice> all = new ArrayList<>();
+    private final List<Choice> sidecars = new ArrayList<>();
 
     /** Sorts a repository's files. */
     Choices(HubName name, List<HubFile> files) {
         this.name = name;
-        Map<String, List<HubFile>> models = new LinkedHashMap<>();
+        Map<String, List<HubFile>> parts = new LinkedHashMap<>();
+        Map<String, Long> bytes = new TreeMap<>();
         for (HubFile file : files) {
             String path = file.path();
-            if (GgufFile.mayBeModel(file.name())) {
+            if (GgufFileName.isGguf(path)) {
                 String key = PartName.of(path).map(part -> part.part(1)).orElse(path);
-                models.computeIfAbsent(key, _ -> new ArrayList<>()).add(file);
+                parts.computeIfAbsent(key, _ -> new ArrayList<>()).add(file);
+                bytes.merge(key, file.bytes(), Long::sum);
             }
         }
-        models.forEach((path, parts) -> all.add(new Choice(quantization(path), parts)));
+        Set<String> models = Sidecars.models(bytes);
+        parts.forEach((path, own) ->
+                (models.contains(path) ? all : sidecars)
+                        .add(new Choice(GgufFileName.quantization(path), own)));
     }
 
-    /** Whether there is any. */
+    /** Whether the repository has no GGUF file at all. */
     boolean none() {
-        return all.isEmpty();
-    }
-
-    /** What a file's name, or else its folder's, says of its weights; empty if nothing. */
-    static String quantization(String path) {
-        String found = "";
-        Matcher matcher = QUANTIZATION.matcher(path.toUpperCase(Locale.ROOT));
-        while (matcher.find()) {
-            found = matcher.group(1);
-        }
-        return found.equals("FP16") ? "F16" : found;
+        return all.isEmpty() && sidecars.isEmpty();
     }
 
     /**
@@ -88,12 +85,22 @@ final class Choices {
      * @throws HubException if that is none, or more than one; it lists those there are
      */
     Choice chosen() throws HubException {
+        for (Choice sidecar : sidecars) {
+            if (sidecar.path().equalsIgnoreCase(name.path())) {
+                return complete(sidecar); // Named explicitly: its header decides.
+            }
+        }
+        if (all.isEmpty()) {
+            throw new HubException(
+                    "hf.co/%s has only draft models, projectors or importance matrices (%s); name the repository of the model itself"
+                            .formatted(name.repository(), paths(sidecars)));
+        }
         List<Choice> fitting = name.path().isEmpty() ? all : underPath();
         if (!name.quantization().isEmpty()) {
             fitting = quantized(fitting, name.quantization());
         }
         if (fitting.size() > 1) {
-            fitting = usual(fitting);
+            fitting = withoutVariants(usual(fitting));
         }
         if (fitting.size() > 1) {
             throw new HubException(
@@ -159,7 +166,10 @@ final class Choices {
                         ? 1
                         : plain(one.path()).equals(asked)
                                 ? 2
-                                : label.startsWith(asked) ? 3 : MEANT_BY_NOTHING;
+                                : label.replaceFirst("^UD", "").startsWith(asked)
+                                                || label.startsWith(asked)
+                                        ? 3
+                                        : MEANT_BY_NOTHING;
     }
 
     /** Letters and digits, which people set apart in many ways. */
@@ -179,6 +189,13 @@ final class Choices {
             }
         }
         return among;
+    }
+
+    /** Prefers {@code X-Q4_K_M.gguf} to {@code X-Q4_K_M-imatrix.gguf} and the like. */
+    private static List<Choice> withoutVariants(List<Choice> among) {
+        List<Choice> plain =
+                among.stream().filter(one -> !Sidecars.hasKeyword(one.path())).toList();
+        return plain.isEmpty() ? among : plain;
     }
 
     private static String quantizations(List<Choice> among) {

@@ -1,6 +1,8 @@
 package coop.sahkar.worker.store;
 
 import coop.sahkar.worker.gguf.GgufTensor;
+import coop.sahkar.worker.gguf.TensorScan;
+import coop.sahkar.worker.gguf.TensorSummary;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.util.Comparator;
@@ -8,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.LongConsumer;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Digests a file as it comes, whole and tensor by tensor, and keeps nothing of it. The hub tells
@@ -19,9 +22,9 @@ final class DigestTarget implements PieceTarget {
     private final Piece file;
     private final List<GgufTensor> tensors;
     private final LongConsumer more;
-    private final Map<String, String> digests = new TreeMap<>();
+    private final Map<String, TensorSummary> summaries = new TreeMap<>();
     private MessageDigest whole = Digests.sha256();
-    private MessageDigest tensor = Digests.sha256();
+    private @Nullable TensorScan scan;
     private int next;
     private long have;
 
@@ -39,9 +42,9 @@ final class DigestTarget implements PieceTarget {
         this.more = more;
     }
 
-    /** SHA-256 of each tensor's data in hex, by name. */
-    Map<String, String> digests() {
-        return digests;
+    /** By tensor name. */
+    Map<String, TensorSummary> summaries() {
+        return summaries;
     }
 
     @Override
@@ -61,16 +64,19 @@ final class DigestTarget implements PieceTarget {
         long start = file.offset() + have;
         while (next < tensors.size()) {
             GgufTensor one = tensors.get(next);
+            TensorScan current = scan == null ? new TensorScan(one) : scan;
+            scan = current;
             long from = Math.max(one.offset(), start);
             long end = Math.min(one.offset() + one.bytes(), start + count);
             if (from < end) {
                 int at = bytes.position();
-                tensor.update(bytes.slice(at + (int) (from - start), (int) (end - from)));
+                current.update(bytes.slice(at + (int) (from - start), (int) (end - from)));
             }
             if (one.offset() + one.bytes() > start + count) {
                 break;
             }
-            digests.put(one.name(), Digests.hex(tensor));
+            summaries.put(one.name(), current.finish());
+            scan = null;
             next++;
         }
         have += count;
@@ -85,8 +91,8 @@ final class DigestTarget implements PieceTarget {
         }
         more.accept(-have);
         whole = Digests.sha256();
-        tensor = Digests.sha256();
-        digests.clear();
+        scan = null;
+        summaries.clear();
         next = 0;
         have = 0;
         return false;

@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A web server that holds the published file, or files, and honours {@code Range}. A model hub
- * redirects to a store, by links that expire: one is used until it fails, and then asked for anew.
+ * redirects to signed links: see {@link DownloadLink}.
  */
 final class HttpSource implements Source {
     private static final int PARTIAL_CONTENT = 206;
@@ -30,14 +30,17 @@ final class HttpSource implements Source {
     private static final int SERVER_ERRORS = 500;
     private static final int REQUEST_TIMEOUT = 408;
 
+    /** Expired links that one read replaces before it fails and the fetcher backs off. */
+    private static final int MAX_RENEWALS = 2;
+
     private final Time time;
     private final String address;
     private final List<Long> partBytes;
     private final Web web;
     private final int stallMillis;
 
-    /** Where the server sent us for each part; such links expire. */
-    private final ConcurrentMap<URI, URI> links = new ConcurrentHashMap<>();
+    /** By the URL of each part. */
+    private final ConcurrentMap<URI, DownloadLink> links = new ConcurrentHashMap<>();
 
     /**
      * Asks nobody yet.
@@ -60,11 +63,7 @@ final class HttpSource implements Source {
     }
 
     /** A run of bytes in one of the files. */
-    private record Range(URI file, long first, long bytes) {
-        HttpRequest.Builder in(HttpRequest.Builder request) {
-            return request.header("Range", "bytes=" + first + "-" + (first + bytes - 1));
-        }
-    }
+    private record Range(URI file, long first, long bytes) {}
 
     @Override
     public void read(String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
@@ -73,34 +72,35 @@ final class HttpSource implements Source {
             return;
         }
         Range range = range(piece, from);
-        URI link = links.get(range.file());
-        if (link != null) {
-            Attempt attempt = new Attempt(link, range);
-            attempt.run(sink, cancellation);
-            if (!attempt.answered.refused()) {
+        DownloadLink link = links.computeIfAbsent(range.file(), DownloadLink::new);
+        int renewals = 0;
+        int redirects = 0;
+        while (redirects <= Web.MAX_REDIRECTS) {
+            URI url = link.get(at -> redirectOf(at, range.file(), cancellation), cancellation);
+            Answered answered = new Attempt(url, range).run(sink, cancellation);
+            if (answered.redirect() != null) {
+                link.onRedirected(url, cancellation);
+                redirects++;
+                continue;
+            }
+            boolean linkRefused = answered.refusal() != null && !url.equals(range.file());
+            if (linkRefused) {
+                link.onRefused(url, cancellation);
+            }
+            if (!linkRefused || isTransient(answered.status()) || renewals++ == MAX_RENEWALS) {
+                answered.throwRefusal();
                 return;
             }
-            links.remove(range.file(), link);
-        }
-        follow(range, sink, cancellation);
-    }
-
-    private void follow(Range range, Sink sink, Cancellation cancellation)
-            throws SourceException, IOException, InterruptedException {
-        URI at = range.file();
-        for (int i = 0; i <= Web.MAX_REDIRECTS; i++) {
-            Attempt attempt = new Attempt(at, range);
-            attempt.run(sink, cancellation);
-            URI next = attempt.answered.redirect();
-            if (next == null) {
-                attempt.answered.throwRefusal();
-                return;
-            }
-            links.put(range.file(), next);
-            at = next;
         }
         throw new SourceException(
                 SourceException.Kind.UNUSABLE, "it redirects in circles; name another address");
+    }
+
+    private Optional<URI> redirectOf(URI url, URI file, Cancellation cancellation)
+            throws SourceException, IOException, InterruptedException {
+        Answered answered = new Attempt(url, new Range(file, 0, 0)).run(_ -> false, cancellation);
+        answered.throwRefusal();
+        return Optional.ofNullable(answered.redirect());
     }
 
     /** Finds the file in which a piece lies. */
@@ -147,8 +147,8 @@ final class HttpSource implements Source {
     }
 
     /** What a server said before the first byte. */
-    private record Answered(@Nullable URI redirect, @Nullable SourceException refusal) {
-        static final Answered FINE = new Answered(null, null);
+    private record Answered(int status, @Nullable URI redirect, @Nullable SourceException refusal) {
+        static final Answered FINE = new Answered(OK, null, null);
 
         boolean refused() {
             return redirect != null || refusal != null;
@@ -161,7 +161,9 @@ final class HttpSource implements Source {
         }
     }
 
-    /** One request. */
+    /**
+     * One request. For an empty range it has no {@code Range} header, and the body is discarded.
+     */
     private final class Attempt {
         private final URI at;
         private final Range range;
@@ -173,16 +175,21 @@ final class HttpSource implements Source {
         }
 
         /** Pumps the answer into the sink, unless the server sends us away. */
-        void run(Sink sink, Cancellation cancellation)
+        Answered run(Sink sink, Cancellation cancellation)
                 throws SourceException, IOException, InterruptedException {
+            HttpRequest.Builder request = web.request(at);
+            if (range.bytes() > 0) {
+                long last = range.first() + range.bytes() - 1;
+                request.header("Range", "bytes=" + range.first() + "-" + last);
+            }
             Body body = new Body();
             CompletableFuture<HttpResponse<Void>> answer =
                     web.client()
                             .sendAsync(
-                                    range.in(web.request(at)).build(),
+                                    request.build(),
                                     info -> {
                                         answered = answered(at, range, info);
-                                        body.refused = answered.refused();
+                                        body.refused = answered.refused() || range.bytes() == 0;
                                         return body;
                                     });
             var _ = answer.whenComplete((_, failure) -> body.ended(failure));
@@ -197,14 +204,24 @@ final class HttpSource implements Source {
                 body.stop();
                 answer.cancel(true);
             }
+            return answered;
         }
     }
 
     private Answered answered(URI asked, Range range, HttpResponse.ResponseInfo info) {
-        Optional<URI> next = Web.redirect(asked, info.statusCode(), info.headers());
-        return next.isPresent()
-                ? new Answered(next.get(), null)
-                : new Answered(null, refusal(info, range.first(), !asked.equals(range.file())));
+        int status = info.statusCode();
+        Optional<URI> next = Web.redirect(asked, status, info.headers());
+        if (next.isPresent()) {
+            return new Answered(status, next.get(), null);
+        }
+        return status == OK && range.bytes() == 0
+                ? Answered.FINE
+                : new Answered(
+                        status, null, refusal(info, range.first(), !asked.equals(range.file())));
+    }
+
+    private static boolean isTransient(int status) {
+        return status >= SERVER_ERRORS || status == TOO_MANY_REQUESTS || status == REQUEST_TIMEOUT;
     }
 
     /**
@@ -229,11 +246,7 @@ final class HttpSource implements Source {
                     "it ignores byte ranges and would send the whole file; use a server that"
                             + " honours Range");
         }
-        boolean passing =
-                expires
-                        || status >= SERVER_ERRORS
-                        || status == TOO_MANY_REQUESTS
-                        || status == REQUEST_TIMEOUT;
+        boolean passing = expires || isTransient(status);
         return new SourceException(
                 passing ? SourceException.Kind.UNAVAILABLE : SourceException.Kind.UNUSABLE,
                 "it answered with HTTP status " + status,

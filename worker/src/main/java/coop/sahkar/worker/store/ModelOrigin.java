@@ -2,6 +2,7 @@ package coop.sahkar.worker.store;
 
 import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.TensorSummary;
 import java.io.IOException;
 import java.util.List;
 
@@ -10,16 +11,18 @@ public interface ModelOrigin extends AutoCloseable {
     /** All of it but its tensors' data. */
     GgufModel model();
 
-    /** Its first file's name. */
+    /** Its first file's name; for a model in Ollama's store, its name there. */
     String fileName();
 
+    /** The name under which the model is published unless another is given. */
+    String defaultName();
+
     /**
-     * SHA-256 of each tensor's data in hex, in the model's order. Reads all of it once and keeps
-     * nothing.
+     * Reads all tensor data once and returns a summary of each tensor, in the model's order.
      *
      * @param threads that digest it
      */
-    List<String> digests(int threads, Progress progress)
+    List<TensorSummary> scan(int threads, Progress progress)
             throws IOException, StoreException, InterruptedException;
 
     /** Where workers can fetch it without this process; empty if nowhere. */

@@ -3,6 +3,7 @@ package coop.sahkar.worker.store;
 import io.grpc.Server;
 import java.io.IOException;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -17,6 +18,7 @@ public final class Publication implements AutoCloseable {
     private final List<String> sources;
     private final boolean alreadyPublished;
     private final String chatProblem;
+    private final Optional<String> warning;
     private final Runnable end;
 
     Publication(
@@ -24,6 +26,7 @@ public final class Publication implements AutoCloseable {
             List<String> sources,
             boolean alreadyPublished,
             String chatProblem,
+            Optional<String> warning,
             @Nullable Server server,
             ModelOrigin.Served served,
             ModelOrigin origin) {
@@ -31,6 +34,7 @@ public final class Publication implements AutoCloseable {
         this.sources = List.copyOf(sources);
         this.alreadyPublished = alreadyPublished;
         this.chatProblem = chatProblem;
+        this.warning = warning;
         this.end = Once.of(() -> end(server, served, origin));
     }
 
@@ -52,6 +56,11 @@ public final class Publication implements AutoCloseable {
     /** Why nobody can chat with the model, in a sentence; empty when all is well. */
     public String chatProblem() {
         return chatProblem;
+    }
+
+    /** A warning about tensors that appear to be damaged. */
+    public Optional<String> warning() {
+        return warning;
     }
 
     /** Stops serving the model; it stays in the pool. Doing so again does nothing. */

@@ -5,9 +5,12 @@ import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
+import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.TensorSummary;
+import coop.sahkar.worker.gguf.ZeroCheck;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.io.IOException;
@@ -54,9 +57,14 @@ public final class Publisher {
                 refuse(Sources.problem(source));
                 refuse(Sources.partProblem(source, origin.model().partBytes().size()));
             }
-            ModelManifest manifest = describe(origin, options, progress);
+            String name = options.name().isEmpty() ? origin.defaultName() : options.name();
+            new ManifestBuilder(origin.model(), name, options.chatTemplate()).check();
+            List<TensorSummary> summaries = origin.scan(options.threads(), progress);
+            Optional<String> warning = ZeroCheck.check(origin.model(), summaries);
+            ModelManifest manifest =
+                    describe(origin.model(), name, TensorSummary.digests(summaries), options);
             PublishOptions settled = options.withChatTemplate(manifest.chatTemplate());
-            Publication published = announce(origin, manifest, elsewhere, settled);
+            Publication published = announce(origin, manifest, warning, elsewhere, settled);
             kept = true;
             return published;
         } catch (IOException e) {
@@ -69,20 +77,14 @@ public final class Publisher {
     }
 
     private static ModelManifest describe(
-            ModelOrigin origin, PublishOptions options, Progress progress)
+            GgufModel model, String name, List<String> digests, PublishOptions options)
             throws IOException, StoreException, InterruptedException {
-        String name =
-                options.name().isEmpty()
-                        ? ManifestBuilder.nameOf(origin.model(), origin.fileName())
-                        : options.name();
-        ManifestBuilder builder = new ManifestBuilder(origin.model(), name, options.chatTemplate());
-        builder.check();
-        List<String> digests = origin.digests(options.threads(), progress);
-        ModelManifest manifest = builder.build(digests);
+        ModelManifest manifest =
+                new ManifestBuilder(model, name, options.chatTemplate()).build(digests);
         String before = options.chatTemplate().isEmpty() ? templateBefore(manifest, options) : "";
         return before.isEmpty()
                 ? manifest
-                : new ManifestBuilder(origin.model(), name, before).build(digests);
+                : new ManifestBuilder(model, name, before).build(digests);
     }
 
     /**
@@ -116,6 +118,7 @@ public final class Publisher {
     private static Publication announce(
             ModelOrigin origin,
             ModelManifest manifest,
+            Optional<String> warning,
             List<String> elsewhere,
             PublishOptions options)
             throws IOException, StoreException, InterruptedException {
@@ -138,6 +141,7 @@ public final class Publisher {
                             .check()
                             .map(Problem::message)
                             .orElse(""),
+                    warning,
                     server,
                     served,
                     origin);

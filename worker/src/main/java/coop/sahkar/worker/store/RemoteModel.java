@@ -1,9 +1,11 @@
 package coop.sahkar.worker.store;
 
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.gguf.DefaultName;
 import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.hub.HubFile;
 import coop.sahkar.worker.hub.HubModel;
 import coop.sahkar.worker.web.Web;
@@ -109,7 +111,12 @@ public final class RemoteModel implements ModelOrigin {
     }
 
     @Override
-    public List<String> digests(int threads, Progress progress)
+    public String defaultName() {
+        return DefaultName.of(model, fileName(), found.repository().replaceFirst(".*/", ""), "");
+    }
+
+    @Override
+    public List<TensorSummary> scan(int threads, Progress progress)
             throws IOException, StoreException, InterruptedException {
         AtomicLong done = new AtomicLong();
         long total = model.fileBytes();
@@ -124,10 +131,10 @@ public final class RemoteModel implements ModelOrigin {
             start += file.bytes();
         }
         new ParallelFetch(fetcher, new Cancellation()).run(List.copyOf(targets));
-        Map<String, String> digests = new HashMap<>();
-        targets.forEach(target -> digests.putAll(target.digests()));
+        Map<String, TensorSummary> summaries = new HashMap<>();
+        targets.forEach(target -> summaries.putAll(target.summaries()));
         return model.tensors().stream()
-                .map(tensor -> Objects.requireNonNull(digests.get(tensor.name())))
+                .map(tensor -> Objects.requireNonNull(summaries.get(tensor.name())))
                 .toList();
     }
 

@@ -310,17 +310,21 @@ class ManifestCheckTest {
     }
 
     @ParameterizedTest
-    @CsvSource({
-        "Sahkar Tiny (F16).gguf, '', sahkar-tiny-f16",
-        "sahkar-tiny-f16.GGUF, Other, sahkar-tiny-f16",
-        "modèle 7B.gguf, '', modele-7b",
-        "सहकार-7b.gguf, Sahkar Tiny, sahkar-tiny",
-        "सहकार.gguf, सहकार, model-6574efa0",
-        "модель.gguf, '', model-26039e58"
-    })
-    void aModelIsCalledAsItsFileOrElseAsItself(String file, String itself, String name) {
-        Metadata metadata = new MetadataBuilder().text("general.name", itself).build();
-        GgufModel model = new GgufModel(file, 3, metadata, 0, List.of(), List.of(0L));
-        assertThat(ManifestBuilder.nameOf(model, file)).isEqualTo(name);
+    @CsvSource({"true, output.scale", "false, output.input_scale"})
+    void outputScalesWithoutAnNvfp4OutputMatrixAreRefused(
+            boolean tied, String scale, @TempDir Path scratch) throws Exception {
+        Path plain = scratch.resolve("plain.gguf");
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1)
+                .withTied(tied)
+                .write(plain, Progress.NONE);
+        Path scaled =
+                new EditedModel(plain)
+                        .nvfp4(TensorNames.EMBEDDING)
+                        .scalar(scale, 2)
+                        .write(scratch.resolve("scaled.gguf"));
+        try (GgufFile file = GgufFile.open(scaled)) {
+            assertThatThrownBy(() -> new ManifestBuilder(file.model(), "scaled", "").check())
+                    .hasMessageContaining(scale + " must be a single value that scales an NVFP4");
+        }
     }
 }

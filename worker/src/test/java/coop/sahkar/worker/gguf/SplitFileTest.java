@@ -86,8 +86,23 @@ class SplitFileTest {
             ModelManifest manifest = ManifestBuilder.build(file, "big", 1, Progress.NONE);
             assertThat(manifest.partBytes()).hasSize(3);
             assertThat(manifest.partBytes().get(2)).isEqualTo(Files.size(parts.get(2)));
-            assertThat(ManifestBuilder.nameOf(file.model(), parts.get(1).getFileName().toString()))
+            assertThat(DefaultName.of(file.model(), parts.get(1).getFileName().toString()))
                     .isEqualTo("big");
+        }
+    }
+
+    @Test
+    void partsAreFoundWithCopySuffixesAndUpperCaseExtensions(@TempDir Path downloads)
+            throws Exception {
+        Path source = downloads.resolve("source.gguf");
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1).write(source, Progress.NONE);
+        List<Path> written = SplitFiles.write(source, downloads, "a", 2, false);
+        Path first = Files.move(written.get(0), downloads.resolve("a-00001-of-00002 (1).gguf"));
+        Path second = Files.move(written.get(1), downloads.resolve("a-00002-of-00002.GGUF"));
+        for (Path named : List.of(first, second)) {
+            try (GgufFile file = GgufFile.open(named)) {
+                assertThat(file.parts()).containsExactly(first, second);
+            }
         }
     }
 }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.gguf.GgufFileName;
 import coop.sahkar.worker.web.Web;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -139,6 +140,6 @@ class HubTest {
         "ggml-model.gguf, ''"
     })
     void readsTheQuantizationOfANameAsPeopleWriteIt(String path, String quantization) {
-        assertThat(Choices.quantization(path)).isEqualTo(quantization);
+        assertThat(GgufFileName.quantization(path)).isEqualTo(quantization);
     }
 }

@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -27,11 +28,13 @@ import java.util.stream.Stream;
 
 /**
  * A model hub on loopback, of the shape of the real one: an API that lists files with their
- * digests, and addresses of files that redirect to another server by links that expire.
+ * digests, and addresses of files that redirect to another server by links that expire. A link that
+ * was resolved with a {@code Range} header is valid for that range only.
  */
 public final class SmallHub implements AutoCloseable {
     private static final String COMMIT = "0123456789abcdef0123456789abcdef01234567";
     private static final String TOKEN = "hf_secret";
+    private static final String SIGNATURE = "?Policy=a%2Fb%3D&Signature=c+d~e%20f";
 
     private final HttpServer hub;
     private final HttpServer store;
@@ -39,7 +42,7 @@ public final class SmallHub implements AutoCloseable {
     private final Map<String, Path> repositories = new ConcurrentHashMap<>();
     private final Map<String, String> extras = new ConcurrentHashMap<>();
     private final Map<String, AtomicInteger> links = new ConcurrentHashMap<>();
-    private final AtomicInteger numbers = new AtomicInteger();
+    private final Map<String, String> signedRanges = new ConcurrentHashMap<>();
 
     /** What carried the token to the store, which it must never reach. */
     public final List<String> leaks = new ArrayList<>();
@@ -49,6 +52,18 @@ public final class SmallHub implements AutoCloseable {
 
     /** Bytes that the store sent. */
     public final AtomicLong sent = new AtomicLong();
+
+    /** Redirects that the hub issued. */
+    public final AtomicInteger resolves = new AtomicInteger();
+
+    /** Requests that the store refused. */
+    public final AtomicInteger refusals = new AtomicInteger();
+
+    /** Client addresses of the connections to either server. */
+    public final Set<InetSocketAddress> connections = ConcurrentHashMap.newKeySet();
+
+    /** Whether the store keeps connections open. Nagle's algorithm then delays small responses. */
+    public volatile boolean keepAlive;
 
     /** How many of the next requests for files are answered with 429. */
     public final AtomicInteger busy = new AtomicInteger();
@@ -98,10 +113,16 @@ public final class SmallHub implements AutoCloseable {
         extras.put(repository, more);
     }
 
+    /** Makes all links issued so far invalid. */
+    public void expireLinks() {
+        links.clear();
+    }
+
     private void answer(HttpExchange exchange) throws IOException {
         try (exchange) {
             String path = exchange.getRequestURI().getPath();
             asked.add(path);
+            connections.add(exchange.getRemoteAddress());
             if (path.equals("/api/models")) {
                 String query = exchange.getRequestURI().getQuery();
                 List<String> known = new ArrayList<>();
@@ -181,16 +202,24 @@ public final class SmallHub implements AutoCloseable {
             say(exchange, 429, "");
             return;
         }
-        String link = "/" + numbers.incrementAndGet() + "/" + file.toAbsolutePath();
+        String link = "/" + resolves.incrementAndGet() + "/" + file.toAbsolutePath();
         links.put(link, new AtomicInteger(uses));
+        String range = exchange.getRequestHeaders().getFirst("Range");
+        if (range != null) {
+            signedRanges.put(link, range);
+        }
         exchange.getResponseHeaders()
-                .set("Location", "http://127.0.0.1:" + store.getAddress().getPort() + link);
+                .set(
+                        "Location",
+                        "http://127.0.0.1:" + store.getAddress().getPort() + link + SIGNATURE);
         say(exchange, 302, "");
     }
 
     private void send(HttpExchange exchange) throws IOException {
-        // On a reused connection, Nagle's algorithm delays each response by 40 ms.
-        exchange.getResponseHeaders().set("Connection", "close");
+        connections.add(exchange.getRemoteAddress());
+        if (!keepAlive) {
+            exchange.getResponseHeaders().set("Connection", "close");
+        }
         try (exchange) {
             String path = exchange.getRequestURI().getPath();
             if (exchange.getRequestHeaders().containsKey("Authorization")) {
@@ -199,11 +228,16 @@ public final class SmallHub implements AutoCloseable {
                 }
             }
             AtomicInteger left = links.get(path);
-            if (left == null || left.getAndDecrement() <= 0) {
+            String header = exchange.getRequestHeaders().getFirst("Range");
+            boolean signed =
+                    SIGNATURE.equals("?" + exchange.getRequestURI().getRawQuery())
+                            && signedRanges.getOrDefault(path, header).equals(header);
+            if (left == null || !signed || left.getAndDecrement() <= 0) {
+                refusals.incrementAndGet();
                 say(exchange, 403, "expired");
                 return;
             }
-            String range = exchange.getRequestHeaders().getFirst("Range").substring(6);
+            String range = header.substring(6);
             long first = Long.parseLong(range.substring(0, range.indexOf('-')));
             long end = Long.parseLong(range.substring(range.indexOf('-') + 1)) + 1;
             copy(exchange, Path.of(path.substring(path.indexOf('/', 1) + 1)), first, end);

@@ -9,6 +9,7 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.EditedModel;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
@@ -175,6 +176,41 @@ class ShardExactnessTest {
                                             == (readsTokensOnce(random, grains)
                                                     && !stage.recurrent()));
                     assertSameBits(chain.run(random.vocabulary(), true), whole, stages);
+                }
+            }
+        }
+    }
+
+    @ParameterizedTest(allowZeroInvocations = true)
+    @MethodSource("coop.sahkar.worker.llama.TestModels#currentLibraries")
+    void nvfp4ScalesStayWithTheirTensors(LlamaLibrary library) throws Exception {
+        Path plain = folder.resolve("plain.gguf");
+        RandomModel random = RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1);
+        random.write(plain, Progress.NONE);
+        EditedModel edited =
+                new EditedModel(plain)
+                        .nvfp4("blk.3.ffn_down.weight")
+                        .scalar("blk.3.ffn_down.scale", 0.02f)
+                        .nvfp4("output.weight");
+        Path unscaled = edited.write(folder.resolve("unscaled.gguf"));
+        Path scaled =
+                edited.scalar("output.scale", 0.01f)
+                        .scalar("output.input_scale", 1)
+                        .write(folder.resolve("scaled.gguf"));
+        try (Arena arena = Arena.ofConfined();
+                GgufFile file = GgufFile.open(scaled)) {
+            ModelManifest manifest = ManifestBuilder.build(file, "scaled", 1, Progress.NONE);
+            List<float[]> whole;
+            try (Chain unsharded = Chain.of(arena, library, List.of(scaled), manifest);
+                    Chain without = Chain.of(arena, library, List.of(unscaled), manifest)) {
+                whole = unsharded.run(random.vocabulary(), false);
+                assertThat(without.run(random.vocabulary(), false).toArray())
+                        .isNotEqualTo(whole.toArray());
+            }
+            for (int stages : List.of(1, 3)) {
+                try (Chain chain =
+                        Chain.of(arena, library, cut(file, manifest, stages), manifest)) {
+                    assertSameBits(chain.run(random.vocabulary(), false), whole, stages);
                 }
             }
         }

@@ -15,11 +15,8 @@ import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.PublishReply;
 import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.worker.gguf.Architecture;
+import coop.sahkar.worker.gguf.EditedModel;
 import coop.sahkar.worker.gguf.GgufFile;
-import coop.sahkar.worker.gguf.GgufLayout;
-import coop.sahkar.worker.gguf.GgufWriter;
-import coop.sahkar.worker.gguf.Metadata;
-import coop.sahkar.worker.gguf.MetadataBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.gguf.ShardAssembler;
@@ -36,6 +33,7 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -255,21 +253,25 @@ class PublisherTest {
     }
 
     private Path withTemplate() throws Exception {
-        Path target = directory.resolve("template.gguf");
-        try (GgufFile file = GgufFile.open(path)) {
-            Metadata metadata =
-                    new MetadataBuilder()
-                            .copy(file.metadata(), _ -> true)
-                            .text("tokenizer.chat_template", "{% for message in %}")
-                            .build();
-            List<GgufLayout.Slot> slots =
-                    file.tensors().stream()
-                            .map(one -> new GgufLayout.Slot(one.name(), one.type(), one.shape()))
-                            .toList();
-            GgufLayout layout = GgufLayout.of(metadata, slots);
-            GgufWriter.write(layout, (_, _, _) -> false, target, Progress.NONE);
+        return new EditedModel(path)
+                .text("tokenizer.chat_template", "{% for message in %}")
+                .write(directory.resolve("template.gguf"));
+    }
+
+    @Test
+    void anIncompleteDownloadIsNotPublishedAndAHoleIsReported() throws Exception {
+        byte[] bytes = Files.readAllBytes(path);
+        Arrays.fill(bytes, bytes.length / 2, bytes.length * 6 / 10, (byte) 0);
+        Path damaged = Files.write(directory.resolve("damaged.gguf"), bytes);
+        try (Publication publication = Publisher.publish(damaged, options(), Progress.NONE)) {
+            assertThat(publication.warning().orElseThrow()).contains("may be damaged", "blk.3.");
         }
-        return target;
+        published.clear();
+        Arrays.fill(bytes, bytes.length * 6 / 10, bytes.length, (byte) 0);
+        Path incomplete = Files.write(directory.resolve("incomplete.gguf"), bytes);
+        assertThatThrownBy(() -> Publisher.publish(incomplete, options(), Progress.NONE))
+                .hasMessageContainingAll("incomplete.gguf is incomplete", "output.weight (100 %)");
+        assertThat(published).isEmpty();
     }
 
     @Test

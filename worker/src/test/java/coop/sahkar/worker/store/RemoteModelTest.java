@@ -15,8 +15,11 @@ import coop.sahkar.worker.gguf.Progress;
 import coop.sahkar.worker.gguf.ShardAssembler;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.SplitFiles;
+import coop.sahkar.worker.gguf.TensorEntry;
 import coop.sahkar.worker.gguf.TensorSource;
+import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.gguf.TensorType;
+import coop.sahkar.worker.gguf.ZeroCheck;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.hub.Hub;
 import coop.sahkar.worker.hub.HubModel;
@@ -29,9 +32,14 @@ import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.MessageDigest;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
@@ -75,7 +83,7 @@ class RemoteModelTest {
 
     private static ModelManifest manifest(ModelOrigin origin) throws Exception {
         return new ManifestBuilder(origin.model(), "tiny", "")
-                .build(origin.digests(1, Progress.NONE));
+                .build(TensorSummary.digests(origin.scan(1, Progress.NONE)));
     }
 
     private static ModelManifest manifest(Path path) throws Exception {
@@ -109,10 +117,98 @@ class RemoteModelTest {
     void aHubThatSendsOtherBytesThanItPromisesIsNotBelieved() throws Exception {
         try (RemoteModel one = open("user/one", hub.environment())) {
             hub.lies = true;
-            assertThatThrownBy(() -> one.digests(1, Progress.NONE))
+            assertThatThrownBy(() -> one.scan(1, Progress.NONE))
                     .isInstanceOf(StoreException.class)
                     .hasMessageContaining("other bytes for the file tiny-Q8_0.gguf");
         }
+    }
+
+    @Test
+    void oneSignedLinkServesAllTensorsUntilItExpires() throws Exception {
+        ModelManifest manifest = manifest(whole);
+        List<TensorEntry> tensors = manifest.tensors().subList(0, 50);
+        try (Source source = source("user/one")) {
+            hub.keepAlive = true;
+            hub.connections.clear();
+            for (TensorEntry tensor : tensors) {
+                read(source, tensor);
+            }
+            // The first request has a range, and reveals that the address redirects.
+            assertThat(hub.resolves).hasValue(2);
+            assertThat(hub.refusals).hasValue(0);
+            assertThat(hub.connections.size()).isBetween(2, 4);
+
+            hub.expireLinks();
+            read(source, tensors.get(0));
+            read(source, tensors.get(1));
+            assertThat(hub.resolves).hasValue(3);
+            assertThat(hub.refusals).hasValue(1);
+        }
+    }
+
+    @Test
+    void threadsThatFindALinkExpiredResolveItOnce() throws Exception {
+        List<TensorEntry> tensors = manifest(whole).tensors().subList(0, 8);
+        try (Source source = source("user/one");
+                ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor()) {
+            read(source, tensors.getFirst());
+            hub.expireLinks();
+            List<Future<?>> reads = new ArrayList<>();
+            for (TensorEntry tensor : tensors) {
+                reads.add(
+                        threads.submit(() -> {
+                            read(source, tensor);
+                            return tensor;
+                        }));
+            }
+            for (Future<?> read : reads) {
+                read.get();
+            }
+            assertThat(hub.resolves).hasValue(3);
+        }
+    }
+
+    @Test
+    void aStoreThatRefusesEveryLinkFailsTheRead() throws Exception {
+        hub.uses = 0;
+        TensorEntry tensor = manifest(whole).tensors().getFirst();
+        try (Source source = source("user/one")) {
+            assertThatThrownBy(() -> read(source, tensor)).hasMessageContaining("HTTP status 403");
+            assertThat(hub.refusals).hasValue(3);
+        }
+    }
+
+    @Test
+    void aModelAtTheHubIsNamedAndCheckedForZerosLikeALocalOne() throws Exception {
+        byte[] bytes = Files.readAllBytes(whole);
+        Arrays.fill(bytes, bytes.length * 6 / 10, bytes.length, (byte) 0);
+        Files.write(directory.resolve("ggml-model-q8_0.gguf"), bytes);
+        hub.add("user/Tiny-1B-GGUF", directory, "");
+        try (RemoteModel model = open("user/Tiny-1B-GGUF", hub.environment())) {
+            assertThat(model.defaultName()).isEqualTo("tiny-1b-q8_0");
+            List<TensorSummary> summaries = model.scan(1, Progress.NONE);
+            assertThatThrownBy(() -> ZeroCheck.check(model.model(), summaries))
+                    .hasMessageContainingAll("is incomplete", "output.weight (100 %)");
+        }
+    }
+
+    private Source source(String name) throws Exception {
+        Web web = Web.of(hub.environment(), TestDefaults.HANG);
+        HubModel found = new Hub(web, time).find(HubName.of(name, "").orElseThrow());
+        String address = found.addresses().getFirst().toString();
+        int stallMillis = FetchPolicy.DEFAULT.stallMillis();
+        return new HttpSource(address, List.of(found.bytes()), web, stallMillis, time);
+    }
+
+    private static void read(Source source, TensorEntry tensor) throws Exception {
+        MessageDigest digest = Digests.sha256();
+        Source.Sink sink =
+                bytes -> {
+                    digest.update(bytes);
+                    return true;
+                };
+        source.read("tiny", ShardStore.piece(tensor), 0, sink, new Cancellation());
+        assertThat(Digests.hex(digest)).isEqualTo(tensor.sha256());
     }
 
     @Test
