@@ -30,6 +30,11 @@ interface AnswerFormat {
     /** It is known which model answers. */
     void started(Started started);
 
+    /** The request field that holds the conversation or prompt. */
+    default String historyField() {
+        return "messages";
+    }
+
     /** One of its runs begins. */
     default void begun(Admission.Applicant run) {}
 

@@ -1,11 +1,14 @@
 package coop.sahkar.coordinator.gateway;
 
+import com.linecorp.armeria.common.HttpHeadersBuilder;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.ResponseHeadersBuilder;
 import coop.sahkar.proto.v1.Finished;
 import coop.sahkar.proto.v1.RouteStageMessage;
 import coop.sahkar.proto.v1.Started;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -35,12 +38,16 @@ final class AnswerHeaders {
     private static final Pattern NOT_PLAIN = Pattern.compile("[^A-Za-z0-9._:-]");
 
     private final @Nullable UnaryOperator<String> names;
+    private final String historyField;
     private @Nullable String route;
+    private boolean historyRewritten;
 
     /**
      * @param names what the caller calls a machine, by its id; null if nothing is told
+     * @param historyField the request field that holds the conversation
      */
-    AnswerHeaders(@Nullable UnaryOperator<String> names) {
+    AnswerHeaders(@Nullable UnaryOperator<String> names, String historyField) {
+        this.historyField = historyField;
         this.names = names;
     }
 
@@ -48,11 +55,18 @@ final class AnswerHeaders {
     static HttpResponse adjusted(HttpResponse response, List<String> names) {
         return names.isEmpty()
                 ? response
-                : response.mapHeaders(headers ->
-                        headers.withMutations(all -> all.set(ADJUSTED, String.join(", ", names))));
+                : response.mapHeaders(
+                        headers -> headers.withMutations(all -> addAdjusted(all, names)));
+    }
+
+    private static void addAdjusted(HttpHeadersBuilder headers, List<String> names) {
+        Set<String> all = new LinkedHashSet<>(names);
+        all.addAll(headers.getAll(ADJUSTED));
+        headers.set(ADJUSTED, String.join(", ", all));
     }
 
     void started(Started started) {
+        historyRewritten |= started.getHistoryRewritten();
         UnaryOperator<String> called = names;
         if (route == null && called != null) {
             route =
@@ -71,6 +85,9 @@ final class AnswerHeaders {
 
     /** Adds what is known when an answer begins. */
     void addTo(ResponseHeadersBuilder headers) {
+        if (historyRewritten) {
+            headers.set(ADJUSTED, historyField);
+        }
         String known = route;
         if (known != null
                 && !known.isEmpty()

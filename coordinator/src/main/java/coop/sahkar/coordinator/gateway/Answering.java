@@ -115,7 +115,7 @@ final class Answering {
 
     private HttpResponse start(
             OpenAiRequest request, AnswerFormat format, Caller caller, Passage passage) {
-        AnswerHeaders headers = new AnswerHeaders(machineNames(caller));
+        AnswerHeaders headers = new AnswerHeaders(machineNames(caller), format.historyField());
         if (request.stream()) {
             StreamedAnswer answer =
                     new StreamedAnswer(

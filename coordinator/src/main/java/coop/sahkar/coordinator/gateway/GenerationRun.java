@@ -39,7 +39,7 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
     private final @Nullable Deadline deadline;
     private final GenerationListener listener;
     private final Patience patience;
-    private final ResumePlan plan;
+    private ResumePlan plan;
     private final SynchronizationContext turn;
     private final GenerationMeter meter;
     private final HeadWatch watching = new HeadWatch();
@@ -49,6 +49,8 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
     private SynchronizationContext.@Nullable ScheduledHandle watch;
     private @Nullable HeadCall head;
     private final LeavingHead leaving = new LeavingHead();
+    private int positions;
+    private boolean mayResize;
     private boolean asked;
     private boolean done;
     private long askedMillis;
@@ -70,6 +72,10 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         this.meter = runner.meter(caller.account(), request);
         this.goingOn = new GoingOn(runner, request);
         this.plan = goingOn.plan(patience, now());
+        int estimate = runner.sizer().estimate(request);
+        int tierLimit = caller.tier().contextTokens();
+        this.positions = tierLimit == 0 ? estimate : Math.min(estimate, tierLimit);
+        this.mayResize = request.hasChat() && !request.hasResume();
         this.turn = new SynchronizationContext((_, bug) -> crashed(bug));
     }
 
@@ -184,7 +190,7 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         RouteWish fresh =
                 new RouteWish(
                         request.getModel(),
-                        RequestRules.positionsBound(request, caller.tier().contextTokens()),
+                        positions,
                         avoid,
                         List.of(),
                         plan.session(),
@@ -252,9 +258,41 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
                 long now = now();
                 watching.heard(now - Math.max(heardMillis, askedMillis), now);
                 heardMillis = now;
-                accept(call, event);
+                if (isUndersized(event)) {
+                    resize();
+                } else {
+                    mayResize &= !event.hasStarted();
+                    accept(call, event);
+                }
             }
         });
+    }
+
+    /** True if the estimate, and not the context or the workers' caches, limits this request. */
+    private boolean isUndersized(GenerationEvent event) {
+        Ticket ticket = plan.ticket();
+        return mayResize
+                && ticket != null
+                && ticket.maxPositions() == positions
+                && SessionSizer.exceeds(event, request, positions)
+                && positions < runner.contextLength(request.getModel(), caller);
+    }
+
+    /** Starts over, once, in a session of the exact size. The client has received nothing yet. */
+    private void resize() {
+        mayResize = false;
+        hangUp("its reservation was too small");
+        release();
+        plan = goingOn.plan(patience, now());
+        var _ =
+                runner.sizer()
+                        .measure(request, runner.contextLength(request.getModel(), caller))
+                        .thenAccept(exact ->
+                                turn.execute(() -> {
+                                    positions = exact;
+                                    nextTurn = runner.nextTurn(caller, request);
+                                    draw();
+                                }));
     }
 
     private void accept(HeadCall call, GenerationEvent event) {

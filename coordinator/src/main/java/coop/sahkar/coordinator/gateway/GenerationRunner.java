@@ -36,6 +36,7 @@ final class GenerationRunner implements AutoCloseable {
     private final Time time;
     private final ScheduledExecutorService timer;
     private final Admission admission;
+    private final SessionSizer sizer = new SessionSizer(new HeadQuestions(this));
     private final Conversations conversations = new Conversations(GatewayLimits.MAX_RESTING_CHATS);
     private final Secret chatKey = Secret.draw(new SecureRandom());
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
@@ -193,6 +194,10 @@ final class GenerationRunner implements AutoCloseable {
 
     Admission admission() {
         return admission;
+    }
+
+    SessionSizer sizer() {
+        return sizer;
     }
 
     RouteDesk routes() {

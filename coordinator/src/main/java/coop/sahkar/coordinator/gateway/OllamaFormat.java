@@ -154,6 +154,11 @@ final class OllamaFormat implements AnswerFormat {
     }
 
     @Override
+    public String historyField() {
+        return chat ? "messages" : "prompt";
+    }
+
+    @Override
     public HttpResponse refused(Problem problem) {
         return error(problem);
     }

@@ -40,7 +40,7 @@ final class RequestRules {
     /** Characters of a model's id with its digest, generously. */
     static final int MAX_MODEL_CHARS = 256;
 
-    /** Positions the chat template may add to a conversation, generously. */
+    /** Positions that most chat templates add at most; {@link SessionSizer} handles the rest. */
     private static final int TEMPLATE_POSITIONS = 256;
 
     /** Positions the chat template may add to one message, generously. */
@@ -251,8 +251,8 @@ final class RequestRules {
     }
 
     /**
-     * An upper bound of the positions the request can take, for the route's reservation. A token is
-     * at least one byte.
+     * The positions to reserve for a request, unless its chat template is unusually long. A token
+     * is at least one byte.
      *
      * @param request one that is {@link #bounded}
      */
@@ -261,16 +261,6 @@ final class RequestRules {
                 Math.min(
                         Limits.MAX_POSITIONS,
                         promptBound(request) + TEMPLATE_POSITIONS + request.getMaxTokens());
-    }
-
-    /**
-     * The same within what a caller may have.
-     *
-     * @param most most positions of one of its sessions; 0 for no limit of its own
-     */
-    static int positionsBound(GenerateRequest request, int most) {
-        int bound = positionsBound(request);
-        return most == 0 ? bound : Math.min(bound, most);
     }
 
     /** Tokens that a prompt likely has; what it really has is known when it was computed. */

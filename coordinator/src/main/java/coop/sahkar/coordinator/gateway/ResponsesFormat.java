@@ -172,6 +172,11 @@ final class ResponsesFormat implements AnswerFormat {
     }
 
     @Override
+    public String historyField() {
+        return "input";
+    }
+
+    @Override
     public HttpResponse refused(Problem problem) {
         return OpenAiErrors.response(problem);
     }

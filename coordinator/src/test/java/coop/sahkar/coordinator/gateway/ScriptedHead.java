@@ -3,6 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import com.google.protobuf.ByteString;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.Chat;
 import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.Delta;
 import coop.sahkar.proto.v1.DetokenizeReply;
@@ -37,7 +38,6 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.Collectors;
 
 /** A head that says what a test tells it to, over real gRPC. */
 final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
@@ -67,13 +67,13 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         }
 
         void started() {
+            started(Started.newBuilder().setPromptTokens(PROMPT_TOKENS));
+        }
+
+        void started(Started.Builder started) {
             out.onNext(
                     GenerationEvent.newBuilder()
-                            .setStarted(
-                                    Started.newBuilder()
-                                            .setModelId(ScriptedPool.MODEL)
-                                            .addRoute(STAGE)
-                                            .setPromptTokens(PROMPT_TOKENS))
+                            .setStarted(started.setModelId(ScriptedPool.MODEL).addRoute(STAGE))
                             .build());
         }
 
@@ -203,6 +203,9 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
     /** The text of control tokens that its model has. */
     volatile List<String> markup = List.of();
 
+    /** What the model's chat template puts before the messages. */
+    volatile String builtInPrompt = "";
+
     final List<TokenizeRequest> tokenized = new CopyOnWriteArrayList<>();
     final List<Call> calls = new CopyOnWriteArrayList<>();
 
@@ -262,17 +265,22 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
         }
     }
 
+    /** The built-in prompt, then all that the messages hold, without markup. */
+    String rendered(Chat chat) {
+        StringBuilder text = new StringBuilder(builtInPrompt);
+        for (ChatMessage message : chat.getMessagesList()) {
+            text.append(message.getThought()).append(message.getContent());
+            message.getCallsList().forEach(call -> text.append(call.getArguments()));
+        }
+        return text.toString();
+    }
+
     /** Each character is a token here, its number the code, and so is each of {@link #markup}. */
     @Override
     public void tokenize(TokenizeRequest request, StreamObserver<TokenizeReply> observer) {
         TokenizeReply.Builder reply = TokenizeReply.newBuilder();
         tokenized.add(request);
-        String said =
-                request.hasChat()
-                        ? request.getChat().getMessagesList().stream()
-                                .map(ChatMessage::getContent)
-                                .collect(Collectors.joining())
-                        : request.getText();
+        String said = request.hasChat() ? rendered(request.getChat()) : request.getText();
         String text = (request.getAddSpecial() ? "^" : "") + said;
         for (int i = 0; request.getParseSpecial() && i < markup.size(); i++) {
             text = text.replace(markup.get(i), Character.toString(FIRST_MARK + i));

@@ -88,6 +88,12 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
 
     volatile Prospect prospect;
     volatile boolean ready;
+
+    /**
+     * Whether tickets hold the positions that were asked for, as real ones do, or {@link #LIMIT}.
+     */
+    volatile boolean exactTickets;
+
     volatile int most;
     volatile int mostWaiting;
     volatile int waitMillis;
@@ -126,6 +132,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
         signer = null;
         prospect = Prospect.NONE;
         ready = true;
+        exactTickets = false;
         most = 8;
         mostWaiting = 0;
         waitMillis = 10_000;
@@ -170,7 +177,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
         }
         for (Map.Entry<String, String> head : endpoints.entrySet()) {
             if (!avoid.contains(head.getKey())) {
-                return found(head.getKey(), head.getValue(), wish.session(), wish.epoch() + 1);
+                return found(head.getKey(), head.getValue(), wish);
             }
         }
         return none(
@@ -233,17 +240,17 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
         return new RouteAnswer.None(Problem.of(kind, sentence));
     }
 
-    private RouteAnswer found(
-            String worker, String endpoint, @Nullable SessionId session, int epoch) {
+    private RouteAnswer found(String worker, String endpoint, RouteWish wish) {
+        SessionId session = wish.session();
         Ticket ticket =
                 new Ticket(
                         session == null ? new SessionId(1, 2) : session,
-                        epoch,
+                        wish.epoch() + 1,
                         MODEL,
                         6,
                         List.of(new RouteStage(worker, endpoint, new Span(0, 6))),
                         "",
-                        LIMIT,
+                        exactTickets && wish.positions() > 0 ? wish.positions() : LIMIT,
                         Long.MAX_VALUE,
                         1);
         byte[] bytes = {1, 2, 3};

@@ -17,7 +17,8 @@ class StreamedAnswerTest {
             AnswerFormat format =
                     new OpenAiFormat(new AnswerShape(true, "chatcmpl-1", 1, "m", true), 1, null);
             StreamedAnswer answer =
-                    new StreamedAnswer(format, 1, Patience.DEFAULT, new AnswerHeaders(null), time);
+                    new StreamedAnswer(
+                            format, 1, Patience.DEFAULT, new AnswerHeaders(null, "messages"), time);
             GenerationListener listener = answer.choice(0);
             listener.waiting(waitedMillis, "");
             time.advance(Duration.ofMillis(silentMillis));

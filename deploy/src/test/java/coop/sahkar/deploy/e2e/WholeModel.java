@@ -187,7 +187,7 @@ final class WholeModel implements AutoCloseable {
         }
         var turns = List.of(new ChatTurn("user", question));
         if (!(template.render(turns, true, LocalDateTime.MIN)
-                instanceof ChatTemplate.Rendered(String text, boolean startsWithBos))) {
+                instanceof ChatTemplate.Rendered(String text, boolean startsWithBos, _))) {
             throw new IllegalStateException("the chat template does not take " + question);
         }
         return vocabulary.tokenize(text, !startsWithBos, true);

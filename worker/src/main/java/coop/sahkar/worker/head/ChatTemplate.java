@@ -79,11 +79,13 @@ public final class ChatTemplate {
      *
      * @param startsWithBos whether it begins with the begin-of-text token's text, so that none must
      *     be put in front
+     * @param rewritten whether {@link HistoryRewriter} had to change the conversation
      */
-    public record Rendered(String text, boolean startsWithBos) implements Rendering {}
+    public record Rendered(String text, boolean startsWithBos, boolean rewritten)
+            implements Rendering {}
 
     /** It cannot be rendered. */
-    public record Refused(Problem problem, boolean byTemplate) implements Rendering {}
+    public record Refused(Problem problem, TemplateException.Kind kind) implements Rendering {}
 
     /** Of a model that has none and knows no tokens of {@link #DEFAULT_SOURCE}. */
     public static ChatTemplate none() {
@@ -117,7 +119,7 @@ public final class ChatTemplate {
     }
 
     private boolean tellsUser() {
-        return render(List.of(PROBE), true, PROBE_TIME) instanceof Rendered(String text, _)
+        return render(List.of(PROBE), true, PROBE_TIME) instanceof Rendered(String text, _, _)
                 && text.contains(PROBE.content());
     }
 
@@ -143,13 +145,20 @@ public final class ChatTemplate {
         if (plain instanceof Refused(Problem problem, _)) {
             return Optional.of(problem);
         }
-        if (plain instanceof Rendered(String text, _) && !text.contains(PROBE.content())) {
+        if (plain instanceof Rendered(String text, _, _) && !text.contains(PROBE.content())) {
             return Optional.of(problem(broken("it leaves out what the user says")));
         }
         for (List<ChatTurn> turns :
                 List.of(List.of(system, PROBE), List.of(PROBE, assistant, PROBE))) {
-            if (render(turns, true, PROBE_TIME) instanceof Refused(Problem problem, boolean own)
-                    && !own) {
+            if (renderAsIs(
+                                    turns,
+                                    List.of(),
+                                    TemplateValues.Calls.PARSED,
+                                    true,
+                                    PROBE_TIME,
+                                    Map.of())
+                            instanceof Refused(Problem problem, TemplateException.Kind kind)
+                    && kind != TemplateException.Kind.REFUSED) {
                 return Optional.of(problem);
             }
         }
@@ -200,8 +209,8 @@ public final class ChatTemplate {
     }
 
     /**
-     * Renders a conversation. One that the template refuses is tried with other turns that say the
-     * same.
+     * Renders a conversation. One that the template rejects is rewritten by {@link
+     * HistoryRewriter}.
      *
      * @param tools functions that may be called; said in plain words if the template knows none
      * @param answerNext whether to end with what begins the assistant's answer
@@ -246,18 +255,8 @@ public final class ChatTemplate {
             boolean answerNext,
             LocalDateTime now,
             Map<String, Object> values) {
-        Rendering first = renderAsIs(said, known, how, answerNext, now, values);
-        Rendering rendering = first;
-        for (List<ChatTurn> other :
-                List.of(
-                        JoinedTurns.joined(said),
-                        JoinedTurns.withoutSystem(said),
-                        SingleCalls.of(said))) {
-            if (rendering instanceof Refused(_, boolean byTemplate) && byTemplate) {
-                rendering = renderAsIs(other, known, how, answerNext, now, values);
-            }
-        }
-        return rendering instanceof Rendered ? rendering : first;
+        return new HistoryRewriter(turns -> renderAsIs(turns, known, how, answerNext, now, values))
+                .render(said);
     }
 
     /** Leaves it to the template to say what functions there are, and what it refuses. */
@@ -269,7 +268,7 @@ public final class ChatTemplate {
             LocalDateTime now,
             Map<String, Object> values) {
         if (template == null) {
-            return new Refused(problem(unusable), false);
+            return new Refused(problem(unusable), TemplateException.Kind.SYNTAX);
         }
         Map<String, @Nullable Object> variables = new HashMap<>(values);
         variables.put("tools", known.isEmpty() ? null : TemplateValues.tools(known));
@@ -280,11 +279,11 @@ public final class ChatTemplate {
         try {
             variables.put("messages", TemplateValues.messages(turns, how, inParts));
             String text = template.render(variables, now, MAX_TEXT);
-            return new Rendered(text, startsWithBos(text));
+            return new Rendered(text, startsWithBos(text), false);
         } catch (TemplateException e) {
             return e.kind() == TemplateException.Kind.REFUSED
-                    ? new Refused(refused(e.problem()), true)
-                    : new Refused(problem(broken(e.problem())), false);
+                    ? new Refused(refused(e.problem()), e.kind())
+                    : new Refused(problem(broken(e.problem())), e.kind());
         }
     }
 

@@ -211,6 +211,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                         .setRequestId(request.getRequest().getRequestId())
                         .setModelId(ticket.modelId())
                         .setPromptTokens(order.prompt().length)
+                        .setHistoryRewritten(order.historyRewritten())
                         .addAllRoute(ticket.stages().stream().map(Wire::toWire).toList());
         if (request.getRequest().getChat().getToolsCount() > 0) {
             started.setCallSyntax(template.callSyntax().toWire());

@@ -25,6 +25,7 @@ import java.util.stream.IntStream;
  * @param committed what an earlier head has committed after it; not to be changed
  * @param maxTokens most tokens after the prompt, {@code committed} included, cut to the context
  * @param drafter guesses what comes next
+ * @param historyRewritten whether the chat was changed so that its template accepts it
  */
 @SuppressWarnings("ArrayRecordComponent")
 record RunOrder(
@@ -33,7 +34,11 @@ record RunOrder(
         int[] committed,
         int maxTokens,
         List<String> stops,
-        Drafter drafter) {
+        Drafter drafter,
+        boolean historyRewritten) {
+
+    /** A tokenized prompt. */
+    record Prompt(int[] tokens, boolean historyRewritten) {}
 
     /** The request cannot be run. */
     static final class Rejected extends Exception {
@@ -69,7 +74,8 @@ record RunOrder(
             throw new Rejected(outOfRange.get());
         }
         checkStops(request.getStopList());
-        int[] prompt = prompt(request, model, now, true);
+        Prompt tokenized = prompt(request, model, now, true);
+        int[] prompt = tokenized.tokens();
         int[] committed = committed(run, vocabulary);
         int room = Math.min(model.contextLength(), ticket.maxPositions()) - prompt.length;
         if (room < 1 || committed.length > room) {
@@ -92,7 +98,8 @@ record RunOrder(
                 committed,
                 most,
                 List.copyOf(request.getStopList()),
-                drafter(request, prompt, vocabulary));
+                drafter(request, prompt, vocabulary),
+                tokenized.historyRewritten());
     }
 
     /** Whether thoughts may stand before an answer; one that has a form is all form. */
@@ -139,28 +146,28 @@ record RunOrder(
      *
      * @param answerNext whether a chat's ends with what begins an answer
      */
-    static int[] prompt(
+    static Prompt prompt(
             GenerateRequest request,
             HeadHost.HeadModel model,
             LocalDateTime now,
             boolean answerNext)
             throws Rejected {
-        int[] tokens =
+        Prompt prompt =
                 switch (request.getInputCase()) {
                     case PROMPT -> {
                         requireBytes(utf8(request.getPrompt()), "prompt");
-                        yield plain(request, model);
+                        yield new Prompt(plain(request, model), false);
                     }
-                    case TOKENS -> ids(request.getTokens().getTokensList());
+                    case TOKENS -> new Prompt(ids(request.getTokens().getTokensList()), false);
                     case CHAT -> chat(request, model, now, answerNext);
                     case INPUT_NOT_SET ->
                             throw rejected("prompt", "Give a prompt, or the messages of a chat.");
                 };
-        if (tokens.length == 0) {
+        if (prompt.tokens().length == 0) {
             throw rejected(
                     "prompt", "The prompt is empty and the model has no token to begin with.");
         }
-        return tokens;
+        return prompt;
     }
 
     private static int[] ids(List<Integer> tokens) throws Rejected {
@@ -178,7 +185,7 @@ record RunOrder(
         return model.vocabulary().tokenize(text, !begins, markup);
     }
 
-    private static int[] chat(
+    private static Prompt chat(
             GenerateRequest request,
             HeadHost.HeadModel model,
             LocalDateTime now,
@@ -186,7 +193,8 @@ record RunOrder(
             throws Rejected {
         TypedTokens typed = new TypedTokens(model.vocabulary());
         ChatTemplate.Rendered written = written(request, model, now, answerNext, typed);
-        return typed.tokenize(written.text(), !written.startsWithBos());
+        return new Prompt(
+                typed.tokenize(written.text(), !written.startsWithBos()), written.rewritten());
     }
 
     /** A chat as the model's template writes it; the text of control tokens in it is marked. */
@@ -205,14 +213,15 @@ record RunOrder(
         return switch (model.chatTemplate()
                 .render(before, said.tools(), answerNext || begun, now, said.values())) {
             case ChatTemplate.Refused refused -> throw new Rejected(refused.problem());
-            case ChatTemplate.Rendered(String text, boolean startsWithBos) ->
+            case ChatTemplate.Rendered(String text, boolean startsWithBos, boolean rewritten) ->
                     new ChatTemplate.Rendered(
                             text
                                     + (begun || (answerNext && !mayThink(request))
                                             ? withoutThought(text, model)
                                             : "")
                                     + beginning,
-                            startsWithBos);
+                            startsWithBos,
+                            rewritten);
         };
     }
 

@@ -62,7 +62,7 @@ final class TokenDesk {
         if (request.hasChat()) {
             GenerateRequest chat = GenerateRequest.newBuilder().setChat(request.getChat()).build();
             requireSize(chat.getSerializedSize(), "messages");
-            return RunOrder.prompt(chat, model, now, !request.getWithoutAnswer());
+            return RunOrder.prompt(chat, model, now, !request.getWithoutAnswer()).tokens();
         }
         String text = request.getText();
         requireSize(text.getBytes(StandardCharsets.UTF_8).length, "prompt");

@@ -74,7 +74,7 @@ final class ToolProbe {
                                     true,
                                     ChatTemplate.PROBE_TIME,
                                     Map.of())
-                            instanceof ChatTemplate.Rendered(String text, _)
+                            instanceof ChatTemplate.Rendered(String text, _, _)
                     && text.contains("probe-of-result")) {
                 ToolUse found = in(text, calls);
                 if (found != null) {

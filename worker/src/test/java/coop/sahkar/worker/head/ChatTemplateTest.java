@@ -114,7 +114,9 @@ final class ChatTemplateTest {
                 .isEqualTo(
                         "<s>[INST] <<SYS>>\n Be kind. \n<</SYS>>\n\n Hi {{ 1 + 1 }} [/INST] Yo </s>"
                                 + "<s>[INST] More [/INST]");
-        assertThat(refusal(source, ASSISTANT))
+        assertThat(render(source, ASSISTANT, MORE))
+                .isEqualTo("<s>[INST] Continue. [/INST] Yo </s><s>[INST] More [/INST]");
+        assertThat(refusal("{{ raise_exception('Roles must alternate') }}", ASSISTANT))
                 .isEqualTo(
                         "The model's chat template refuses this conversation: Roles must alternate");
         assertThat(ChatTemplate.of(source, "<s>", "</s>").check()).isEmpty();
@@ -300,8 +302,8 @@ final class ChatTemplateTest {
         ChatTemplate with = ChatTemplate.of("{{ bos_token }}{{ messages[0].content }}", "<s>", "");
         ChatTemplate without = ChatTemplate.of("{{ messages[0].content }}", "<s>", "");
         assertThat(with.render(List.of(MORE), true, NOW))
-                .isEqualTo(new ChatTemplate.Rendered("<s>More", true));
+                .isEqualTo(new ChatTemplate.Rendered("<s>More", true, false));
         assertThat(without.render(List.of(MORE), true, NOW))
-                .isEqualTo(new ChatTemplate.Rendered("More", false));
+                .isEqualTo(new ChatTemplate.Rendered("More", false, false));
     }
 }

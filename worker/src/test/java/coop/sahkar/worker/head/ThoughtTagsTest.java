@@ -95,8 +95,8 @@ final class ThoughtTagsTest {
         List<ChatTurn> turns = List.of(new ChatTurn("user", "Hello"));
         Map<String, Object> values = Map.of("enable_thinking", false, "messages", "none");
         assertThat(template.render(turns, List.of(), true, ChatTemplate.PROBE_TIME, values))
-                .isEqualTo(new ChatTemplate.Rendered("Hello quick", false));
+                .isEqualTo(new ChatTemplate.Rendered("Hello quick", false, false));
         assertThat(template.render(turns, true, ChatTemplate.PROBE_TIME))
-                .isEqualTo(new ChatTemplate.Rendered("Hello", false));
+                .isEqualTo(new ChatTemplate.Rendered("Hello", false, false));
     }
 }

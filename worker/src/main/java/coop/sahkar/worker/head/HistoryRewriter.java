@@ -1,0 +1,198 @@
+package coop.sahkar.worker.head;
+
+import coop.sahkar.worker.chattemplate.TemplateException;
+import coop.sahkar.worker.head.ChatTemplate.Refused;
+import coop.sahkar.worker.head.ChatTemplate.Rendered;
+import coop.sahkar.worker.head.ChatTemplate.Rendering;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
+import java.util.stream.IntStream;
+
+/**
+ * Finds a form of a conversation that a chat template accepts. Clients resend the whole history, so
+ * one message that the template rejects would block every later turn.
+ *
+ * <p>The conversation is tried without the {@link #HAZARDS} of its template, then in each of {@link
+ * #REWRITES}, and finally without its oldest turns. Only a template that rejects the latest turn by
+ * itself fails the request.
+ */
+final class HistoryRewriter {
+    /** The least invasive first. The last writes tool calls and results as plain text. */
+    private static final List<UnaryOperator<List<ChatTurn>>> REWRITES =
+            List.of(
+                    JoinedTurns::joined,
+                    JoinedTurns::withoutSystem,
+                    SingleCalls::of,
+                    AlternatingTurns::of,
+                    turns -> SingleCalls.of(AlternatingTurns.of(turns)),
+                    turns -> JoinedTurns.withoutSystem(AlternatingTurns.of(turns)),
+                    HistoryRewriter::plain);
+
+    private static final String FIRST = "probe_of_first";
+    private static final String SECOND = "probe_of_second";
+    private static final ChatTurn USER = new ChatTurn("user", SECOND);
+
+    /**
+     * Something that a template may skip without an error.
+     *
+     * @param occursIn whether a conversation has it
+     * @param probe has it too, and both {@link #FIRST} and {@link #SECOND}
+     * @param rewrite avoids it, for a template that fails the probe
+     */
+    private record Hazard(
+            Predicate<List<ChatTurn>> occursIn,
+            List<ChatTurn> probe,
+            UnaryOperator<List<ChatTurn>> rewrite) {}
+
+    private static final List<Hazard> HAZARDS =
+            List.of(
+                    new Hazard(
+                            turns -> turns.stream().skip(1).anyMatch(HistoryRewriter::isSystem),
+                            List.of(
+                                    new ChatTurn("system", FIRST),
+                                    new ChatTurn("user", "u"),
+                                    new ChatTurn("assistant", "a"),
+                                    new ChatTurn("system", SECOND),
+                                    new ChatTurn("user", "v")),
+                            JoinedTurns::joined),
+                    new Hazard(
+                            turns -> isSystem(turns.getFirst()),
+                            List.of(new ChatTurn("system", FIRST), USER),
+                            turns -> JoinedTurns.withoutSystem(AlternatingTurns.of(turns))),
+                    new Hazard(
+                            HistoryRewriter::beginsWithCall,
+                            List.of(calling(FIRST), result("0"), USER),
+                            AlternatingTurns::of),
+                    new Hazard(
+                            turns -> turns.stream().anyMatch(turn -> turn.calls().size() > 1),
+                            List.of(
+                                    new ChatTurn("user", "u"),
+                                    calling(FIRST, SECOND),
+                                    result("0"),
+                                    result("1")),
+                            SingleCalls::of));
+
+    private final Function<List<ChatTurn>, Rendering> template;
+
+    /**
+     * @param template renders exactly the given turns, with the request's tools and variables
+     */
+    HistoryRewriter(Function<List<ChatTurn>, Rendering> template) {
+        this.template = template;
+    }
+
+    private static ChatTurn calling(String... values) {
+        List<ChatTurn.Call> calls = new ArrayList<>();
+        for (String value : values) {
+            calls.add(
+                    new ChatTurn.Call(
+                            String.valueOf(calls.size()), "f", "{\"key\": \"" + value + "\"}"));
+        }
+        return new ChatTurn("assistant", "", calls, "");
+    }
+
+    private static ChatTurn result(String callId) {
+        return new ChatTurn("tool", "r", List.of(), callId);
+    }
+
+    private static boolean isSystem(ChatTurn turn) {
+        return turn.role().equals("system");
+    }
+
+    private static boolean beginsWithCall(List<ChatTurn> turns) {
+        return turns.stream()
+                .filter(turn -> !isSystem(turn))
+                .limit(1)
+                .anyMatch(ChatTurn::callsOrAnswers);
+    }
+
+    private static List<ChatTurn> plain(List<ChatTurn> turns) {
+        return JoinedTurns.withoutSystem(AlternatingTurns.of(SpokenTools.spoken(turns, List.of())));
+    }
+
+    /** The first form that renders, or the template's error for the original conversation. */
+    Rendering render(List<ChatTurn> original) {
+        List<ChatTurn> turns = avoidingHazards(original);
+        Rendering first = template.apply(turns);
+        if (!mayRetry(first)) {
+            return turns.equals(original) ? first : asRewritten(first);
+        }
+        Rendering rendering = first;
+        List<List<ChatTurn>> tried = new ArrayList<>(List.of(turns));
+        for (int i = 0; i < REWRITES.size() && mayRetry(rendering); i++) {
+            List<ChatTurn> rewritten = REWRITES.get(i).apply(turns);
+            if (!tried.contains(rewritten)) {
+                tried.add(rewritten);
+                rendering = template.apply(rewritten);
+            }
+        }
+        if (mayRetry(rendering)) {
+            rendering = longestSuffix(turns, first);
+        }
+        return rendering instanceof Rendered ? asRewritten(rendering) : first;
+    }
+
+    private List<ChatTurn> avoidingHazards(List<ChatTurn> original) {
+        List<ChatTurn> turns = original;
+        for (Hazard hazard : HAZARDS) {
+            if (hazard.occursIn.test(turns) && !rendersCompletely(hazard.probe)) {
+                turns = hazard.rewrite.apply(turns);
+            }
+        }
+        return turns;
+    }
+
+    private boolean rendersCompletely(List<ChatTurn> probe) {
+        return template.apply(probe) instanceof Rendered rendered
+                && rendered.text().contains(FIRST)
+                && rendered.text().contains(SECOND);
+    }
+
+    /** Bisects for the earliest user message from which the rest renders. */
+    private Rendering longestSuffix(List<ChatTurn> turns, Rendering otherwise) {
+        int[] starts =
+                IntStream.range(1, turns.size())
+                        .filter(i -> turns.get(i).role().equals("user"))
+                        .toArray();
+        Rendering best = otherwise;
+        int low = 0;
+        int high = starts.length;
+        while (low < high) {
+            int middle = (low + high) / 2;
+            List<ChatTurn> suffix =
+                    IntStream.range(0, turns.size())
+                            .filter(i -> i >= starts[middle] || isSystem(turns.get(i)))
+                            .mapToObj(turns::get)
+                            .toList();
+            Rendering rendering = template.apply(AlternatingTurns.of(suffix));
+            if (mayRetry(rendering)) {
+                rendering = template.apply(plain(suffix));
+            }
+            if (rendering instanceof Rendered) {
+                best = rendering;
+                high = middle;
+            } else if (mayRetry(rendering)) {
+                low = middle + 1;
+            } else {
+                break;
+            }
+        }
+        return best;
+    }
+
+    /** A template that ran out of its step budget is not run again. */
+    private static boolean mayRetry(Rendering rendering) {
+        return rendering instanceof Refused(_, TemplateException.Kind kind)
+                && (kind == TemplateException.Kind.REFUSED
+                        || kind == TemplateException.Kind.FAILED);
+    }
+
+    private static Rendering asRewritten(Rendering rendering) {
+        return rendering instanceof Rendered rendered
+                ? new Rendered(rendered.text(), rendered.startsWithBos(), true)
+                : rendering;
+    }
+}
