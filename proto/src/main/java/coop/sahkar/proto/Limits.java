@@ -79,7 +79,7 @@ public final class Limits {
     /** Calls in one message. */
     public static final int MAX_CALLS = 128;
 
-    /** Characters of a call's id. */
+    /** Characters of a call's id that all releases accept. Longer ids are no longer refused. */
     public static final int MAX_CALL_ID = 256;
 
     /** Stop strings of one request. */

@@ -35,7 +35,7 @@ final class Answering {
         this.tellRoutes = tellRoutes;
         this.onlookers = onlookers;
         this.fillIn = new FillIn(new HeadQuestions(runner));
-        this.fitting = new Fitting(new HeadQuestions(runner));
+        this.fitting = new Fitting(runner);
     }
 
     GenerationRunner runner() {
@@ -75,21 +75,16 @@ final class Answering {
         return AnswerHeaders.adjusted(told(request.generate(), begun), request.adjusted());
     }
 
-    /**
-     * The same, where a chat that is too long loses its oldest messages.
-     *
-     * @param field what its caller calls them
-     */
-    HttpResponse startFitting(
-            OpenAiRequest asked, AnswerFormat format, Caller caller, String field) {
-        int most =
-                runner.models()
-                        .id(asked.generate().getModel())
-                        .map(id -> runner.contextLength(id, caller))
-                        .orElse(0);
+    /** Starts a request, truncated if it does not fit the model's context. */
+    HttpResponse startFitting(OpenAiRequest asked, AnswerFormat format, Caller caller) {
         return HttpResponse.of(
-                fitting.chat(asked.generate(), most)
-                        .thenApply(chat -> start(asked.asking(chat, field), format, caller)));
+                fitting.request(asked, caller)
+                        .thenApply(fitted ->
+                                fitted.equals(asked)
+                                        ? asked
+                                        : fitted.adjusting(List.of(format.historyField())))
+                        .thenApply(request -> start(request, format, caller))
+                        .exceptionally(thrown -> format.refused(RefusedRequest.of(thrown))));
     }
 
     /** What was begun, with word of it when its model is going to be withdrawn. */

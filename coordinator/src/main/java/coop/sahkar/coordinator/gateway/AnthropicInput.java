@@ -1,229 +1,192 @@
 package coop.sahkar.coordinator.gateway;
 
-import java.util.HashSet;
-import java.util.Set;
-import java.util.regex.Pattern;
+import java.util.ArrayList;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /**
- * Writes what was said in a request to {@code /v1/messages} anew as messages of a chat. What a tool
- * returned stands in a user's message there and is a message of its own in a chat. What the model
- * thought before is not said again.
+ * Translates the messages of a {@code /v1/messages} request into those of an OpenAI chat. Tool
+ * results and {@code mid_conv_system} blocks become messages of their own.
  */
 final class AnthropicInput {
     /** Claude Code names its version so, each time otherwise; the model has nothing of it. */
     private static final String BILLING = "x-anthropic-billing-header:";
 
-    private static final String BLOCKS =
-            " must be text, tool_use or tool_result; the models here read nothing else.";
-
-    /** What Anthropic's own tools did, in a chat that began there; nobody else can tell. */
-    private static final Pattern THEIRS =
-            Pattern.compile("server_tool_use|mcp_tool_\\w+|\\w+_tool_result|container_upload");
+    private static final String NOT_TEXT =
+            "must be text, tool_use or tool_result; the models here read nothing else.";
 
     private final ArrayNode chat;
-    private final Set<String> called = new HashSet<>();
-    private boolean lacking;
+    private final HistoryRepairs repairs;
+    private final ChatReader reader;
 
     /**
      * @param chat messages; what is read is added
      */
-    AnthropicInput(ArrayNode chat) {
+    AnthropicInput(ArrayNode chat, HistoryRepairs repairs) {
         this.chat = chat;
+        this.repairs = repairs;
+        this.reader = new ChatReader(repairs);
     }
 
-    /** Reads the field {@code system}. */
+    /** Reads the field {@code system}, before the messages. */
     void system(@Nullable JsonNode system) {
         if (system == null) {
             return;
         }
-        ArrayNode parts = Json.array();
+        List<String> texts = new ArrayList<>();
         if (system.isArray()) {
             for (int i = 0; i < system.size(); i++) {
-                add(text(system.get(i), "system[" + i + "]"), parts);
+                add(text(system.get(i), "system[" + i + "]", true), texts);
             }
         } else {
-            add(Fields.text(system, "system"), parts);
+            add(Fields.text(system, "system"), texts);
         }
-        say("system", parts);
-    }
-
-    private static void add(String text, ArrayNode parts) {
-        if (!text.isEmpty() && !text.startsWith(BILLING)) {
-            parts.addObject().put("type", "text").put("text", text);
-        }
+        flush("system", texts);
     }
 
     /** Reads the field {@code messages}. */
     void messages(@Nullable JsonNode messages) {
-        if (messages == null || !messages.isArray() || messages.isEmpty()) {
-            throw new RefusedRequest("messages", "messages must be an array of messages.");
-        }
-        for (int i = 0; i < messages.size(); i++) {
-            message(messages.get(i), "messages[" + i + "]");
-        }
+        repairs.forEach(ChatReader.required(messages), "messages", this::message);
     }
 
     private void message(JsonNode message, String at) {
-        String role = message.path("role").asString("");
-        if (!Set.of("user", "assistant", "system").contains(role)) {
-            throw new RefusedRequest(at + ".role", at + ".role must be user or assistant.");
-        }
-        JsonNode content = message.path("content");
-        if (!content.isArray()) {
-            if (!content.isString()) {
-                throw new RefusedRequest(
-                        at + ".content", at + ".content must be a text or an array of blocks.");
-            }
-            String text = Fields.text(content, at + ".content");
-            chat.addObject().put("role", role).put("content", text);
+        if (!message.isObject()) {
+            repairs.refuseIfLatest(at, "must be an object with role and content.");
             return;
         }
-        int before = chat.size();
-        ArrayNode parts = Json.array();
+        String role = reader.role(message, at);
+        JsonNode content = message.get("content");
+        if (content == null || !content.isArray() || content.isEmpty()) {
+            chat.addObject()
+                    .put("role", role)
+                    .put("content", reader.content(content, at + ".content", role));
+        } else if (role.equals("assistant")) {
+            assistant(content, at);
+        } else {
+            blocks(role, content, at);
+        }
+    }
+
+    private void assistant(JsonNode content, String at) {
+        List<String> texts = new ArrayList<>();
         ArrayNode calls = Json.array();
-        String thought = "";
+        StringBuilder reasoning = new StringBuilder();
         for (int i = 0; i < content.size(); i++) {
-            String place = at + ".content[" + i + "]";
             JsonNode block = content.get(i);
-            switch (role + "'s " + block.path("type").asString("")) {
-                case "assistant's tool_use" -> calls.add(call(block, place));
-                case "user's tool_result" -> {
-                    say(role, parts);
-                    parts = Json.array();
-                    answered(block, place);
-                }
-                case "assistant's thinking" -> thought += block.path("thinking").asString("");
-                case "assistant's redacted_thinking" -> {}
-                default -> {
-                    if (role.equals("assistant") && isTheirs(block)) {
-                        lacking = true;
-                    } else {
-                        add(text(block, place), parts);
-                    }
-                }
+            String place = at + ".content[" + i + "]";
+            switch (type(block)) {
+                case "tool_use" -> calls.add(call(block));
+                case "thinking" -> reasoning.append(block.path("thinking").asString(""));
+                case "redacted_thinking" -> {}
+                case "mid_conv_system" -> midConversationSystem(block, place);
+                case "text", "document", "search_result", "compaction", "" ->
+                        add(text(block, place, false), texts);
+                default -> repairs.repaired(); // such as what Anthropic's server tools did
             }
         }
-        if (!calls.isEmpty()) {
-            ObjectNode calling = chat.addObject().put("role", role);
-            if (!parts.isEmpty()) {
-                calling.set("content", parts);
+        chat.addObject()
+                .put("role", "assistant")
+                .put("content", String.join("\n", texts))
+                .put("reasoning_content", reasoning.toString())
+                .set("tool_calls", calls);
+    }
+
+    /** Agents put a tool's images and documents beside its result, so those are not refused. */
+    private void blocks(String role, JsonNode content, String at) {
+        boolean fromUser =
+                role.equals("user")
+                        && content.valueStream().noneMatch(b -> type(b).equals("tool_result"));
+        int before = chat.size();
+        List<String> texts = new ArrayList<>();
+        for (int i = 0; i < content.size(); i++) {
+            JsonNode block = content.get(i);
+            String place = at + ".content[" + i + "]";
+            switch (type(block)) {
+                case "tool_result" -> {
+                    flush(role, texts);
+                    chat.addObject()
+                            .put("role", "tool")
+                            .put("tool_call_id", block.path("tool_use_id").asString(""))
+                            .put("content", texts(block.path("content"), place, false));
+                }
+                case "mid_conv_system" -> midConversationSystem(block, place);
+                default -> add(text(block, place, fromUser), texts);
             }
-            calling.set("tool_calls", calls);
-        } else if (!parts.isEmpty()) {
-            say(role, parts);
-        } else if (chat.size() == before) {
-            chat.addObject().put("role", role).put("content", "");
         }
-        if (!thought.isEmpty()) { // some templates tell it once more while tools are called
-            ((ObjectNode) chat.get(chat.size() - 1)).put("reasoning_content", thought);
+        if (texts.isEmpty() && chat.size() == before) {
+            texts.add("");
         }
+        flush(role, texts);
     }
 
-    private static boolean isTheirs(JsonNode block) {
-        return THEIRS.matcher(block.path("type").asString("")).matches();
+    private void midConversationSystem(JsonNode block, String at) {
+        List<String> texts = new ArrayList<>();
+        add(texts(block.path(block.has("content") ? "content" : "text"), at, false), texts);
+        flush("system", texts);
     }
 
-    /** Whether something was left out. */
-    boolean isLacking() {
-        return lacking;
-    }
-
-    private void say(String role, ArrayNode parts) {
-        if (!parts.isEmpty()) {
-            chat.addObject().put("role", role).set("content", parts);
-        }
-    }
-
-    private ObjectNode call(JsonNode block, String at) {
-        String id = string(block, "id", at);
-        called.add(id);
-        JsonNode input = block.path("input");
-        ObjectNode call = Json.object().put("id", id).put("type", "function");
+    private static ObjectNode call(JsonNode block) {
+        ObjectNode call = Json.object().set("id", block.get("id"));
         call.putObject("function")
-                .put("name", string(block, "name", at))
-                .put("arguments", input.isObject() ? Json.written(input) : "{}");
+                .set("name", block.get("name"))
+                .set("arguments", block.get("input"));
         return call;
     }
 
-    private void answered(JsonNode block, String at) {
-        String id = string(block, "tool_use_id", at);
-        if (!called.contains(id)) {
-            throw new RefusedRequest(
-                    at + ".tool_use_id",
-                    at + ".tool_use_id names no tool_use of an earlier message.");
+    /** The text of the string or the blocks in a block's {@code content}. */
+    private String texts(JsonNode content, String at, boolean strict) {
+        if (!content.isArray()) {
+            return content.isObject() ? Json.written(content) : content.asString("");
         }
-        JsonNode content = block.path("content");
-        ArrayNode parts = Json.array();
-        if (content.isArray()) {
-            for (int i = 0; i < content.size(); i++) {
-                result(content.get(i), at + ".content[" + i + "]", parts);
+        List<String> texts = new ArrayList<>();
+        for (int i = 0; i < content.size(); i++) {
+            add(text(content.get(i), at + ".content[" + i + "]", strict), texts);
+        }
+        return String.join("\n", texts);
+    }
+
+    /**
+     * The text of a block, or a placeholder.
+     *
+     * @param strict whether the latest turn is refused for a block that is not text
+     */
+    private String text(JsonNode block, String at, boolean strict) {
+        JsonNode source = block.path("source");
+        String kind = type(block).equals("document") ? "document:" + type(source) : type(block);
+        return switch (kind) {
+            case "text" -> texts(block.path("text"), at, strict);
+            case "search_result", "compaction" -> texts(block.path("content"), at, strict);
+            case "document:text" -> source.path("data").asString("");
+            case "document:content" -> texts(source.path("content"), at, strict);
+            case "tool_reference" -> block.path("tool_name").asString("");
+            default -> {
+                if (strict) {
+                    repairs.refuseIfLatest(at + ".type", NOT_TEXT);
+                }
+                repairs.repaired();
+                yield block.isString() ? block.stringValue() : ChatReader.NO_TEXT;
             }
-        } else if (!content.isMissingNode() && !content.isNull()) {
-            add(Fields.text(content, at + ".content"), parts);
-        }
-        ObjectNode answer = chat.addObject().put("role", "tool").put("tool_call_id", id);
-        if (parts.isEmpty()) {
-            answer.put("content", "");
-        } else {
-            answer.set("content", parts);
+        };
+    }
+
+    private static String type(JsonNode block) {
+        return block.path("type").asString("");
+    }
+
+    private static void add(String text, List<String> texts) {
+        if (!text.isEmpty() && !text.startsWith(BILLING)) {
+            texts.add(text);
         }
     }
 
-    /** What a tool returned may be no text, such as a picture; the chat's reader says so. */
-    private static void result(JsonNode block, String at, ArrayNode parts) {
-        String type = block.path("type").asString("");
-        if (type.equals("text") || isText(block)) {
-            add(text(block, at), parts);
-        } else if (type.equals("tool_reference")) { // a search for tools has found it
-            add(string(block, "tool_name", at), parts);
-        } else if (type.isEmpty()) {
-            throw new RefusedRequest(at + ".type", at + ".type" + BLOCKS);
-        } else {
-            parts.addObject().put("type", type);
+    /** Adds a message with the texts, if there are any, and clears them. */
+    private void flush(String role, List<String> texts) {
+        if (!texts.isEmpty()) {
+            chat.addObject().put("role", role).put("content", String.join("\n", texts));
+            texts.clear();
         }
-    }
-
-    /** Whether it is a document, or something found, that consists of text. */
-    private static boolean isText(JsonNode block) {
-        String type = block.path("type").asString("");
-        return type.equals("search_result")
-                || (type.equals("document")
-                        && Set.of("text", "content").contains(source(block).asString("")));
-    }
-
-    private static JsonNode source(JsonNode block) {
-        return block.path("source").path("type");
-    }
-
-    /** The text of a block, or of a document that is one. */
-    private static String text(JsonNode block, String at) {
-        String type = block.path("type").asString("");
-        if (isText(block) && source(block).asString("").equals("text")) {
-            return string(block.path("source"), "data", at + ".source");
-        }
-        if (isText(block)) {
-            JsonNode content = block.path("content");
-            return ChatReader.content(
-                    content.isMissingNode() ? block.path("source").path("content") : content,
-                    at + ".content");
-        }
-        if (!type.equals("text")) {
-            throw new RefusedRequest(at + ".type", at + ".type" + BLOCKS);
-        }
-        JsonNode text = block.path("text");
-        return text.isMissingNode() ? "" : Fields.text(text, at + ".text");
-    }
-
-    private static String string(JsonNode block, String field, String at) {
-        String name = at + "." + field;
-        JsonNode value = block.path(field);
-        if (!value.isString() || value.stringValue().isEmpty()) {
-            throw new RefusedRequest(name, name + " must be a string.");
-        }
-        return Fields.text(value, name);
     }
 }

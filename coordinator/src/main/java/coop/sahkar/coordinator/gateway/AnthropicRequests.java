@@ -41,10 +41,12 @@ final class AnthropicRequests {
         asked.whole("max_tokens", 1, Integer.MAX_VALUE)
                 .ifPresent(most -> chat.put("max_tokens", most));
         writeStops(asked.get("stop_sequences"), chat);
-        AnthropicInput input = new AnthropicInput(chat.putArray("messages"));
+        hints.addAll(asked.repaired());
+        HistoryRepairs repairs = new HistoryRepairs();
+        AnthropicInput input = new AnthropicInput(chat.putArray("messages"), repairs);
         input.system(asked.get("system"));
         input.messages(asked.get("messages"));
-        if (input.isLacking()) {
+        if (repairs.any()) {
             hints.add("messages");
         }
         if (writeTools(asked.get("tools"), chat)) {

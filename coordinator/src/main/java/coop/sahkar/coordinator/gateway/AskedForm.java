@@ -2,8 +2,6 @@ package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.v1.Chat;
-import coop.sahkar.proto.v1.ChatCall;
-import coop.sahkar.proto.v1.ChatMessage;
 import coop.sahkar.proto.v1.ChatTool;
 import coop.sahkar.proto.v1.GenerateRequest;
 import java.nio.charset.StandardCharsets;
@@ -26,7 +24,6 @@ final class AskedForm {
      * @throws RefusedRequest for the first fault found
      */
     static GenerateRequest settled(GenerateRequest request) {
-        checkCalls(request.getChat());
         String form =
                 switch (request.getFormCase()) {
                     case FORM_NOT_SET -> "";
@@ -76,28 +73,6 @@ final class AskedForm {
             return Json.object(json.getBytes(StandardCharsets.UTF_8));
         } catch (RefusedRequest malformed) {
             throw new RefusedRequest(at, at + " must be a JSON schema, an object.");
-        }
-    }
-
-    /** Calls have ids of their own, and results name calls before them. */
-    private static void checkCalls(Chat chat) {
-        Set<String> called = new HashSet<>();
-        for (int i = 0; i < chat.getMessagesCount(); i++) {
-            ChatMessage message = chat.getMessages(i);
-            for (ChatCall call : message.getCallsList()) {
-                String id = call.getId();
-                if (id.isEmpty() || id.length() > Limits.MAX_CALL_ID || !called.add(id)) {
-                    String at = "messages[%d].tool_calls".formatted(i);
-                    throw new RefusedRequest(
-                            at,
-                            "%s must have an id each, of at most %d characters, and none twice."
-                                    .formatted(at, Limits.MAX_CALL_ID));
-                }
-            }
-            if (message.getRole().equals("tool") && !called.contains(message.getCallId())) {
-                String at = "messages[%d].tool_call_id".formatted(i);
-                throw new RefusedRequest(at, at + " names no call of an earlier message.");
-            }
         }
     }
 }

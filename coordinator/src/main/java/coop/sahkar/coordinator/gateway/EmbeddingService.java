@@ -39,7 +39,7 @@ final class EmbeddingService extends JsonService {
 
     EmbeddingService(Answering answering, Shape shape) {
         this.answering = answering;
-        this.fitting = new Fitting(new HeadQuestions(answering.runner()));
+        this.fitting = new Fitting(answering.runner());
         this.shape = shape;
         this.ollama = shape == Shape.OLLAMA || shape == Shape.OLLAMA_ONE;
     }
@@ -55,7 +55,7 @@ final class EmbeddingService extends JsonService {
         try {
             Fields fields =
                     ollama
-                            ? new Fields(Json.object(whole.content().array()))
+                            ? RequestBody.parse(whole.content().array())
                             : answering.runner().models().asked(whole.content().array());
             String name = ollama ? OllamaService.name(fields) : fields.text("model", "");
             String model =
@@ -81,9 +81,8 @@ final class EmbeddingService extends JsonService {
             if (!fields.flag("truncate", ollama)) {
                 return embed(request, caller, written);
             }
-            int most = answering.runner().contextLength(model, caller);
             return HttpResponse.of(
-                    fitting.texts(request.texts(), most)
+                    fitting.texts(request.texts(), caller)
                             .thenApply(texts -> embed(request.of(texts), caller, written)));
         } catch (RefusedRequest refused) {
             return ollama

@@ -18,9 +18,20 @@ final class Fields {
     private static final double EXACT_INTEGERS = 1L << 53;
 
     private final ObjectNode object;
+    private final List<String> repaired;
 
     Fields(ObjectNode object) {
+        this(object, List.of());
+    }
+
+    Fields(ObjectNode object, List<String> repaired) {
         this.object = object;
+        this.repaired = repaired;
+    }
+
+    /** The fields that {@link RequestBody} repaired. */
+    List<String> repaired() {
+        return repaired;
     }
 
     /** The field as it stands, or null if it is absent or null. */
@@ -83,7 +94,7 @@ final class Fields {
         return text;
     }
 
-    private static boolean hasLoneSurrogate(String text) {
+    static boolean hasLoneSurrogate(String text) {
         for (int i = 0; i < text.length(); i++) {
             char unit = text.charAt(i);
             if (Character.isHighSurrogate(unit)

@@ -1,114 +1,181 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.proto.v1.Chat;
-import coop.sahkar.proto.v1.ChatMessage;
+import static java.util.concurrent.CompletableFuture.completedFuture;
+
+import coop.sahkar.coordinator.accounts.Caller;
+import coop.sahkar.coordinator.routing.RouteAnswer;
+import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.TokenList;
 import coop.sahkar.proto.v1.TokenizeReply;
 import coop.sahkar.proto.v1.TokenizeRequest;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
 /**
- * Makes prompts fit a model's context, as Ollama does unless told otherwise: of a chat the oldest
- * messages go, of a text the end. A head counts the tokens. What cannot be made to fit stays, and
- * is refused where it is to be run.
+ * Truncates a request to the model's context, by bisecting over the {@link Truncation} strategies
+ * while a head counts the tokens. A request that no strategy makes fit is left as it is, and the
+ * head refuses it.
  */
 final class Fitting {
-    /** Of a chat that is shortened, one in so many positions is left for the answer. */
+    /** A truncated prompt leaves one in this many positions for the completion. */
     private static final int ANSWER_SHARE = 4;
 
-    private static final String SYSTEM = "system";
+    /** A prompt that fits by its bytes, with this much to spare for a template, is not counted. */
+    private static final int MAX_TEMPLATE_TOKENS = 4096;
 
+    /** The begin-of-text token and the three fill-in-middle markers, and slack for the seam. */
+    private static final int FILL_IN_TOKENS = 8;
+
+    /** A text of this many characters is within {@link Limits#MAX_TOKENIZE_BYTES}. */
+    private static final int MAX_TOKENIZE_CHARS = Limits.MAX_TOKENIZE_BYTES / 3;
+
+    private static final int TOO_LONG = Integer.MAX_VALUE;
+
+    private final GenerationRunner runner;
     private final HeadQuestions heads;
 
-    Fitting(HeadQuestions heads) {
-        this.heads = heads;
+    Fitting(GenerationRunner runner) {
+        this.runner = runner;
+        this.heads = new HeadQuestions(runner);
     }
 
     /**
-     * A chat without as many of its oldest messages as it has too many. What the system says stays,
-     * and so does the last message.
-     *
-     * @param context positions of a session with the model; 0 when that is not known
+     * The request, truncated if it is too long. If no head can count tokens, a request that
+     * probably fits is returned, and any other fails with a {@link RefusedRequest} that says why.
      */
-    CompletableFuture<GenerateRequest> chat(GenerateRequest request, int context) {
-        if (!request.hasChat() || context == 0 || RequestRules.positionsBound(request) <= context) {
-            return CompletableFuture.completedFuture(request);
+    CompletableFuture<OpenAiRequest> request(OpenAiRequest request, Caller caller) {
+        GenerateRequest generate = request.generate();
+        int context = runner.contextLength(heads.modelId(generate.getModel()), caller);
+        if (context == 0
+                || (request.prompts().gap() == null
+                        && RequestRules.promptBound(generate) + MAX_TEMPLATE_TOKENS < context)) {
+            return completedFuture(request);
         }
-        return count(request)
-                .thenCompose(tokens ->
-                        tokens < context
-                                ? CompletableFuture.completedFuture(request)
-                                : shorter(
-                                        request,
-                                        beginnings(request.getChat()),
-                                        context - context / ANSWER_SHARE));
+        return heads.awaitRoute(generate.getModel(), caller.account())
+                .thenCompose(route -> new Search(route, request, context).run())
+                .exceptionally(thrown -> {
+                    Problem problem = RefusedRequest.of(thrown);
+                    if (RequestRules.likelyPrompt(generate) < context) {
+                        return request;
+                    }
+                    throw new RefusedRequest(problem);
+                });
     }
 
-    /** Where a chat may begin: with what a user says. The last is all that is left in the end. */
-    private static List<Integer> beginnings(Chat chat) {
-        List<Integer> beginnings = new ArrayList<>();
-        for (int i = 1; i < chat.getMessagesCount(); i++) {
-            if (chat.getMessages(i).getRole().equals("user")) {
-                beginnings.add(i);
+    /** Finds the least truncated form of one request that fits. */
+    private final class Search {
+        private final RouteAnswer route;
+        private final OpenAiRequest original;
+        private final int context;
+
+        Search(RouteAnswer route, OpenAiRequest original, int context) {
+            this.route = route;
+            this.original = original;
+            this.context = context;
+        }
+
+        CompletableFuture<OpenAiRequest> run() {
+            return count(original)
+                    .thenCompose(tokens ->
+                            tokens < context
+                                    ? completedFuture(original)
+                                    : firstSufficient(Truncation.strategies(original, context)));
+        }
+
+        private CompletableFuture<OpenAiRequest> firstSufficient(
+                List<Truncation.Strategy> strategies) {
+            if (strategies.isEmpty()) {
+                return completedFuture(original);
             }
+            Truncation.Strategy strategy = strategies.getFirst();
+            return count(strategy.shortened().apply(strategy.maxLevel()))
+                    .thenCompose(shortest ->
+                            shortest < context
+                                    ? bisect(strategy, 0, strategy.maxLevel(), target(shortest))
+                                    : firstSufficient(strategies.subList(1, strategies.size())));
         }
-        int last = chat.getMessagesCount() - (chat.getContinuesLast() ? 2 : 1);
-        return beginnings.isEmpty() ? List.of(last) : beginnings;
-    }
 
-    /** Halves the beginnings until the earliest is found that will do. */
-    private CompletableFuture<GenerateRequest> shorter(
-            GenerateRequest request, List<Integer> beginnings, int most) {
-        if (beginnings.size() == 1) {
-            return CompletableFuture.completedFuture(from(request, beginnings.getFirst()));
+        /** Where the completion cannot have its share, it gets half of what is left. */
+        private int target(int shortest) {
+            int usual = context - context / ANSWER_SHARE;
+            return shortest <= usual ? usual : (shortest + context) / 2;
         }
-        int half = (beginnings.size() - 1) / 2;
-        return count(from(request, beginnings.get(half)))
-                .thenCompose(tokens ->
-                        shorter(
-                                request,
-                                tokens <= most
-                                        ? beginnings.subList(0, half + 1)
-                                        : beginnings.subList(half + 1, beginnings.size()),
-                                most));
-    }
 
-    private static GenerateRequest from(GenerateRequest request, int first) {
-        Chat chat = request.getChat();
-        Chat.Builder shorter = chat.toBuilder().clearMessages();
-        for (int i = 0; i < chat.getMessagesCount(); i++) {
-            ChatMessage message = chat.getMessages(i);
-            if (i >= first || message.getRole().equals(SYSTEM)) {
-                shorter.addMessages(message);
+        /** Level {@code high} is known to meet the target. */
+        private CompletableFuture<OpenAiRequest> bisect(
+                Truncation.Strategy strategy, int low, int high, int target) {
+            if (low == high) {
+                return completedFuture(strategy.shortened().apply(high));
             }
+            int middle = (low + high) / 2;
+            return count(strategy.shortened().apply(middle))
+                    .thenCompose(tokens ->
+                            tokens <= target
+                                    ? bisect(strategy, low, middle, target)
+                                    : bisect(strategy, middle + 1, high, target));
         }
-        return request.toBuilder().setChat(shorter).build();
+
+        /** An input beyond the limits of the head or of its template counts as too long. */
+        private CompletableFuture<Integer> count(OpenAiRequest request) {
+            GenerateRequest generate = request.generate();
+            Gap gap = request.prompts().gap();
+            TokenizeRequest.Builder question =
+                    generate.hasChat()
+                            ? TokenizeRequest.newBuilder().setChat(generate.getChat())
+                            : TokenizeRequest.newBuilder()
+                                    .setText(
+                                            generate.getPrompt()
+                                                    + (gap == null ? "" : gap.behind()))
+                                    .setAddSpecial(true)
+                                    .setParseSpecial(gap == null);
+            if (question.build().getSerializedSize() > Limits.MAX_TOKENIZE_BYTES
+                    || generate.getChat().getMessagesCount() > Limits.MAX_CHAT_MESSAGES) {
+                return completedFuture(TOO_LONG);
+            }
+            return heads.tokenize(route, question)
+                    .thenApply(reply -> {
+                        if (!reply.hasProblem()) {
+                            return reply.getTokensCount() + (gap == null ? 0 : FILL_IN_TOKENS);
+                        }
+                        Problem problem = Wire.fromWire(reply.getProblem());
+                        if (problem.kind() != Problem.Kind.INVALID_REQUEST) {
+                            throw new RefusedRequest(problem);
+                        }
+                        return TOO_LONG;
+                    });
+        }
     }
 
-    /** Tokens of a chat; more than any context where nobody can say. */
-    private CompletableFuture<Integer> count(GenerateRequest request) {
+    /** Texts to embed with one model, each cut at the end to the tokens that fit. */
+    CompletableFuture<List<GenerateRequest>> texts(List<GenerateRequest> texts, Caller caller) {
+        String model = heads.modelId(texts.getFirst().getModel());
+        int context = runner.contextLength(model, caller);
+        if (context == 0 || texts.stream().allMatch(text -> surelyFits(text, context))) {
+            return completedFuture(texts);
+        }
+        return heads.awaitRoute(model, caller.account())
+                .thenCompose(route ->
+                        HeadQuestions.all(
+                                texts.stream().map(text -> text(route, text, context)).toList()));
+    }
+
+    private static boolean surelyFits(GenerateRequest text, int context) {
+        return RequestRules.promptBound(text) + 2 <= context;
+    }
+
+    private CompletableFuture<GenerateRequest> text(
+            RouteAnswer route, GenerateRequest request, int context) {
+        if (surelyFits(request, context)) {
+            return completedFuture(request);
+        }
+        String start = Truncation.start(request.getPrompt(), MAX_TOKENIZE_CHARS);
         return heads.tokenize(
-                        request.getModel(), TokenizeRequest.newBuilder().setChat(request.getChat()))
-                .thenApply(
-                        reply -> reply.hasProblem() ? Integer.MAX_VALUE : reply.getTokensCount());
-    }
-
-    /** Texts, each cut to the tokens that there is room for. */
-    CompletableFuture<List<GenerateRequest>> texts(List<GenerateRequest> texts, int context) {
-        return HeadQuestions.all(texts.stream().map(text -> text(text, context)).toList());
-    }
-
-    private CompletableFuture<GenerateRequest> text(GenerateRequest request, int context) {
-        if (context == 0 || RequestRules.promptBound(request) + 2 <= context) {
-            return CompletableFuture.completedFuture(request);
-        }
-        TokenizeRequest.Builder asked =
-                TokenizeRequest.newBuilder().setText(request.getPrompt()).setAddSpecial(true);
-        return heads.tokenize(request.getModel(), asked)
-                .thenApply(reply -> cut(request, reply, context - 1));
+                        route, TokenizeRequest.newBuilder().setText(start).setAddSpecial(true))
+                .thenApply(reply ->
+                        cut(request.toBuilder().setPrompt(start).build(), reply, context - 1));
     }
 
     private static GenerateRequest cut(GenerateRequest request, TokenizeReply reply, int most) {

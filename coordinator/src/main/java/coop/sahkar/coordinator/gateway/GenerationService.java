@@ -48,7 +48,8 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     @Override
     public void generate(GenerateRequest request, StreamObserver<GenerationEvent> observer) {
         GenerateRequest completed =
-                RequestRules.completed(request, random.nextLong(1, Long.MAX_VALUE));
+                RequestRules.completed(
+                        withPairedCalls(request), random.nextLong(1, Long.MAX_VALUE));
         if (completed.getRequestId().isEmpty()) {
             completed = completed.toBuilder().setRequestId("req-" + UUID.randomUUID()).build();
         }
@@ -64,6 +65,12 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             case Doorkeeper.Entry.Known(Caller caller) ->
                     settle(completed, caller, deadline(context), reader);
         }
+    }
+
+    private static GenerateRequest withPairedCalls(GenerateRequest request) {
+        return request.hasChat()
+                ? request.toBuilder().setChat(CallHistory.paired(request.getChat())).build()
+                : request;
     }
 
     private void settle(
@@ -102,7 +109,7 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
                 var _ =
                         turnstile
                                 .question(caller)
-                                .thenCompose(turn -> counted(request, turn))
+                                .thenCompose(turn -> counted(withPairedCalls(request), turn))
                                 .thenAccept(reply -> told(observer, reply));
             }
         }

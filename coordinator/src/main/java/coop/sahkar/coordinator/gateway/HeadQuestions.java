@@ -44,8 +44,13 @@ final class HeadQuestions {
     }
 
     CompletableFuture<TokenizeReply> tokenize(String model, TokenizeRequest.Builder request) {
+        return tokenize(draw(model), request);
+    }
+
+    /** Asks the head of a route from {@link #awaitRoute}. */
+    CompletableFuture<TokenizeReply> tokenize(RouteAnswer route, TokenizeRequest.Builder request) {
         return ask(
-                model,
+                route,
                 problem -> TokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
                 (head, answer) ->
                         head.stub().tokenize(request.setTicket(head.ticket()).build(), answer));
@@ -53,25 +58,53 @@ final class HeadQuestions {
 
     CompletableFuture<DetokenizeReply> detokenize(String model, DetokenizeRequest.Builder request) {
         return ask(
-                model,
+                draw(model),
                 problem -> DetokenizeReply.newBuilder().setProblem(Wire.toWire(problem)).build(),
                 (head, answer) ->
                         head.stub().detokenize(request.setTicket(head.ticket()).build(), answer));
     }
 
+    /** A route for any number of questions; waits in the admission queue while the pool is full. */
+    CompletableFuture<RouteAnswer> awaitRoute(String model, String account) {
+        RouteAnswer now = draw(model);
+        if (!(now instanceof RouteAnswer.None(Problem problem, var _))
+                || problem.kind() != Problem.Kind.OVERLOADED) {
+            return CompletableFuture.completedFuture(now);
+        }
+        CompletableFuture<RouteAnswer> admitted = new CompletableFuture<>();
+        Admission.Applicant applicant = admitted::complete;
+        runner.admission().enter(applicant, account, RouteWish.fresh(modelId(model), 1));
+        return admitted.thenApply(route -> {
+            release(route);
+            runner.admission().left(applicant);
+            return route;
+        });
+    }
+
+    private RouteAnswer draw(String model) {
+        RouteAnswer route = runner.routes().draw(RouteWish.fresh(modelId(model), 1));
+        release(route);
+        return route;
+    }
+
+    private void release(RouteAnswer route) {
+        if (route instanceof RouteAnswer.Found(var found)) {
+            runner.routes().release(found.ticket().ticket());
+        }
+    }
+
     private record Head(HeadGrpc.HeadStub stub, SignedTicket ticket) {}
 
     private <A> CompletableFuture<A> ask(
-            String model,
+            RouteAnswer drawn,
             Function<Problem, A> refusal,
             BiConsumer<Head, StreamObserver<A>> question) {
         CompletableFuture<A> answer = new CompletableFuture<>();
-        switch (runner.routes().draw(RouteWish.fresh(modelId(model), 1))) {
+        switch (drawn) {
             case RouteAnswer.None(Problem problem, var _) ->
                     answer.complete(refusal.apply(problem));
             case RouteAnswer.Found(var route) -> {
                 SealedTicket ticket = route.ticket();
-                runner.routes().release(ticket.ticket());
                 RouteStage stage = ticket.ticket().head();
                 Reply<A> reply = new Reply<>(stage.workerId(), answer, refusal);
                 try {

@@ -13,10 +13,11 @@ final class ItemReferences {
     private ItemReferences() {}
 
     /**
-     * Puts the items in the places of their names.
+     * Replaces references with their items. A reference to an expired item stays, and {@link
+     * ResponseInput} drops it.
      *
      * @param known an item by its id; null for one that is not kept
-     * @return the first id that names nothing; null if all is well
+     * @return the id in the last item if that is an unknown reference, else null
      */
     static @Nullable String resolve(ObjectNode asked, Function<String, @Nullable JsonNode> known) {
         if (!(asked.get("input") instanceof ArrayNode input)) {
@@ -26,10 +27,11 @@ final class ItemReferences {
             if (input.get(i).path("type").asString("").equals("item_reference")) {
                 String id = input.get(i).path("id").asString("");
                 JsonNode item = known.apply(id);
-                if (item == null) {
+                if (item != null) {
+                    input.set(i, item.deepCopy());
+                } else if (i == input.size() - 1) {
                     return id;
                 }
-                input.set(i, item.deepCopy());
             }
         }
         return null;

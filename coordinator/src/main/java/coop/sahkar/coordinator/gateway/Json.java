@@ -5,6 +5,7 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import tools.jackson.core.JacksonException;
+import tools.jackson.core.JsonParser;
 import tools.jackson.core.StreamReadConstraints;
 import tools.jackson.core.StreamReadFeature;
 import tools.jackson.core.json.JsonFactory;
@@ -54,6 +55,32 @@ final class Json {
             return object;
         }
         throw new RefusedRequest("", "The request's body must be a JSON object.");
+    }
+
+    /** The top-level field in which parsing fails; empty if there is none. */
+    static String malformedField(byte[] body) {
+        try (JsonParser parser = MAPPER.createParser(body)) {
+            try {
+                while (parser.nextToken() != null) {
+                    parser.finishToken();
+                }
+                return "";
+            } catch (JacksonException _) {
+                String field = parser.streamReadContext().pathAsPointer().getMatchingProperty();
+                return field == null ? "" : field;
+            }
+        } catch (JacksonException _) {
+            return "";
+        }
+    }
+
+    /** True if the text is one JSON object. */
+    static boolean isObject(String json) {
+        try {
+            return MAPPER.readTree(json).isObject();
+        } catch (JacksonException _) {
+            return false;
+        }
     }
 
     private static String malformedSentence(JacksonException malformed) {

@@ -52,7 +52,7 @@ final class ModelFinder {
      * @throws RefusedRequest if there is a choice, or nothing to choose
      */
     Fields asked(byte[] body) {
-        Fields asked = new Fields(Json.object(body));
+        Fields asked = RequestBody.parse(body);
         if (asked.text("model", "").isEmpty()) {
             List<String> all =
                     pool.models().stream()

@@ -56,11 +56,11 @@ final class OllamaFormat implements AnswerFormat {
         return json;
     }
 
-    /** The answer to a request that asks only for the model to be there. */
-    HttpResponse loaded() {
+    /** The response to a request without a prompt, which only loads or unloads the model. */
+    HttpResponse loaded(boolean unload) {
         ObjectNode json = line("");
         json.put("done", true);
-        json.put("done_reason", "load");
+        json.put("done_reason", unload ? "unload" : "load");
         return Json.response(200, json);
     }
 
@@ -120,9 +120,18 @@ final class OllamaFormat implements AnswerFormat {
     }
 
     private static void addCall(ObjectNode line, CalledFunctions called, int index) {
-        ((ObjectNode) line.get("message"))
-                .withArray("/tool_calls")
-                .add(OllamaCalls.call(called.name(index), called.arguments(index)));
+        ObjectNode function =
+                ((ObjectNode) line.get("message"))
+                        .withArray("/tool_calls")
+                        .addObject()
+                        .putObject("function")
+                        .put("name", called.name(index));
+        String arguments = called.arguments(index);
+        try {
+            function.set("arguments", Json.object(arguments.getBytes(StandardCharsets.UTF_8)));
+        } catch (RefusedRequest malformed) {
+            function.put("arguments", arguments);
+        }
     }
 
     @Override

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
@@ -34,7 +35,24 @@ final class OllamaRequests {
                     "seed",
                     "stop");
 
+    /** Zero in the syntax of Go's durations: "0", "0s", "0h0m0s". */
+    private static final Pattern ZERO_DURATION =
+            Pattern.compile("[+-]?(?:0|(?:(?:0++\\.?0*+|\\.0++)(?:[nuµμm]?s|m|h))++)");
+
     private OllamaRequests() {}
+
+    /** True if {@code keep_alive} is zero. The pool keeps the model loaded all the same. */
+    static boolean unloads(Fields fields) {
+        JsonNode keepAlive = fields.object().path("keep_alive");
+        return keepAlive.isNumber()
+                ? keepAlive.asDouble(1) == 0
+                : ZERO_DURATION.matcher(keepAlive.asString("")).matches();
+    }
+
+    /** True if the client allows truncation of a prompt that is too long. */
+    static boolean truncates(Fields fields) {
+        return fields.flag("truncate", true);
+    }
 
     /** Whether a request asks for nothing but that the model be there. */
     static boolean onlyLoads(Fields fields, boolean chat) {
@@ -58,6 +76,7 @@ final class OllamaRequests {
         }
         boolean fillsIn = behind != null && !behind.isEmpty();
         boolean plain = fillsIn || (!chat && fields.flag("raw"));
+        HistoryRepairs repairs = new HistoryRepairs();
         ObjectNode written = Json.object();
         written.put("model", model);
         written.put("stream", fields.flag("stream", true));
@@ -65,7 +84,7 @@ final class OllamaRequests {
             written.put("prompt", fields.text("prompt"));
             written.put(Gap.BEHIND, behind);
         } else {
-            written.set("messages", chat ? messages(fields) : asked(fields));
+            written.set("messages", chat ? messages(fields, repairs) : asked(fields));
         }
         if (chat && fields.has("tools")) {
             written.set("tools", fields.get("tools"));
@@ -74,7 +93,10 @@ final class OllamaRequests {
         writeOptions(fields.inner("options"), written);
         writeFormat(fields.get("format"), written);
         BegunAnswer.expect(written);
-        return OpenAiRequest.checked(new Fields(written), !plain, requestId, drawnSeed);
+        return OpenAiRequest.checked(
+                        new Fields(written), !plain, requestId, drawnSeed, truncates(fields))
+                .adjusting(fields.repaired())
+                .adjusting(repairs.any() ? List.of("messages") : List.of());
     }
 
     /** Whether to think, or how much. */
@@ -106,21 +128,35 @@ final class OllamaRequests {
         }
     }
 
-    private static JsonNode messages(Fields fields) {
-        JsonNode messages = fields.get("messages");
-        if (messages == null || !messages.isArray()) {
-            throw new RefusedRequest("messages", "messages must be an array of messages.");
+    /** Renames Ollama's fields in place; {@link ChatReader} reads its tool calls as they are. */
+    private static JsonNode messages(Fields fields, HistoryRepairs repairs) {
+        JsonNode messages = ChatReader.required(fields.get("messages"));
+        repairs.forEach(
+                messages,
+                "messages",
+                (node, at) -> {
+                    if (node instanceof ObjectNode message) {
+                        translate(message, at, repairs);
+                    }
+                });
+        return messages;
+    }
+
+    private static void translate(ObjectNode message, String at, HistoryRepairs repairs) {
+        if (!message.hasNonNull("content")) {
+            message.put("content", "");
         }
-        for (int i = 0; i < messages.size(); i++) {
-            if (messages.get(i) instanceof ObjectNode message) {
-                JsonNode images = message.get("images");
-                if (images != null && !images.isEmpty()) {
-                    String at = "messages[" + i + "].images";
-                    throw new RefusedRequest(at, at + " is not supported; leave it out.");
-                }
+        if (message.path("thinking").isString()) {
+            message.set("reasoning_content", message.get("thinking"));
+        }
+        if (!message.path("images").isEmpty()) {
+            if (message.path("role").asString("").equals("user")) {
+                repairs.refuseIfLatest(at + ".images", "is not supported; leave it out.");
             }
+            repairs.repaired();
+            String text = new ChatReader(repairs).content(message.get("content"), at, "tool");
+            message.put("content", (text.isEmpty() ? "" : text + "\n") + ChatReader.NO_TEXT);
         }
-        return OllamaCalls.rewritten((ArrayNode) messages);
     }
 
     private static ArrayNode asked(Fields fields) {

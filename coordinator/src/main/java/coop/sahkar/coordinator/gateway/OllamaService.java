@@ -46,7 +46,7 @@ final class OllamaService extends JsonService {
     @Override
     HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
         try {
-            Fields fields = new Fields(Json.object(whole.content().array()));
+            Fields fields = RequestBody.parse(whole.content().array());
             ModelStatus model = OllamaModels.find(answering.runner().models(), name(fields));
             return switch (kind) {
                 case SHOW -> OllamaModels.show(model);
@@ -75,7 +75,8 @@ final class OllamaService extends JsonService {
     private HttpResponse generate(Fields fields, ModelStatus model, ServiceRequestContext context) {
         Time time = answering.runner().time();
         if (OllamaRequests.onlyLoads(fields, kind == Kind.CHAT)) {
-            return new OllamaFormat(kind == Kind.CHAT, model.getName(), null, time).loaded();
+            return new OllamaFormat(kind == Kind.CHAT, model.getName(), null, time)
+                    .loaded(OllamaRequests.unloads(fields));
         }
         OpenAiRequest request =
                 OllamaRequests.read(
@@ -87,8 +88,8 @@ final class OllamaService extends JsonService {
         OllamaFormat format =
                 new OllamaFormat(kind == Kind.CHAT, model.getName(), request.calls(), time);
         Caller caller = Accounts.of(context);
-        return fields.flag("truncate", true)
-                ? answering.startFitting(request, format, caller, "messages")
+        return OllamaRequests.truncates(fields)
+                ? answering.startFitting(request, format, caller)
                 : answering.start(request, format, caller);
     }
 }

@@ -52,8 +52,23 @@ record OpenAiRequest(
      * @throws RefusedRequest for the first fault found
      */
     static OpenAiRequest checked(Fields fields, boolean chat, String requestId, long drawnSeed) {
+        return checked(fields, chat, requestId, drawnSeed, false);
+    }
+
+    /**
+     * Reads and checks a request.
+     *
+     * @param truncates whether {@link Fitting} follows, so that the input may exceed the size
+     *     limits
+     */
+    static OpenAiRequest checked(
+            Fields fields, boolean chat, String requestId, long drawnSeed, boolean truncates) {
         OpenAiRequest request = read(fields, chat, requestId, drawnSeed);
-        return request.prompts().gap() == null ? request.checked() : request;
+        if (request.prompts().gap() == null) {
+            (truncates ? request.withInput(Truncation.withoutText(request.generate())) : request)
+                    .checked();
+        }
+        return request;
     }
 
     private OpenAiRequest checked() {
@@ -133,15 +148,14 @@ record OpenAiRequest(
         return prompts.hearing(choice, reader);
     }
 
-    /**
-     * The same for another chat; says so where less is taken than was said.
-     *
-     * @param field what its caller calls the messages
-     */
-    OpenAiRequest asking(GenerateRequest other, String field) {
-        boolean less = other.getChat().getMessagesCount() < generate.getChat().getMessagesCount();
-        OpenAiRequest same = with(other, adjusted, prompts);
-        return less ? same.adjusting(List.of(field)) : same;
+    /** The same with another prompt or chat. */
+    OpenAiRequest withInput(GenerateRequest other) {
+        return with(other, adjusted, prompts);
+    }
+
+    /** The same with another prefix and suffix to fill in between. */
+    OpenAiRequest withInput(GenerateRequest other, Gap gap) {
+        return with(other, adjusted, new Prompts(prompts.others(), false, List.of(), false, gap));
     }
 
     /** The same, with an answer no longer than the model's context. */
@@ -157,14 +171,15 @@ record OpenAiRequest(
             Fields fields, boolean chat, String requestId, long drawnSeed) {
         String model = fields.text("model", "");
         List<String> hints = Unsupported.check(fields, chat);
+        hints.addAll(fields.repaired());
         GenerateRequest.Builder generate =
                 GenerateRequest.newBuilder().setModel(model).setRequestId(requestId);
         ToolReader.Tools tools = chat ? ToolReader.read(fields) : NO_TOOLS;
         List<Consumer<GenerateRequest.Builder>> prompts = List.of();
         if (chat) {
-            ChatReader reader = new ChatReader();
-            Chat.Builder said = reader.read(fields.get("messages")).toBuilder();
-            if (reader.isLacking()) {
+            HistoryRepairs repairs = new HistoryRepairs();
+            Chat.Builder said = new ChatReader(repairs).read(fields.get("messages")).toBuilder();
+            if (repairs.any()) {
                 hints.add("messages");
             }
             if (ToolReader.isLacking(fields)) {

@@ -45,13 +45,14 @@ record ResponseRequest(
     static ResponseRequest read(
             Fields asked, ResponseStore.@Nullable Kept before, String requestId, long drawnSeed) {
         List<String> hints = Unsupported.checkResponses(asked);
+        hints.addAll(asked.repaired());
         ResponseTools tools = new ResponseTools(asked.get("tools"));
         if (tools.isLacking()) {
             hints.add("tools");
         }
         ArrayNode said = Json.object().putArray("input");
         if (before != null) {
-            said.addAll(before.messages());
+            said.addAll(before.messages().deepCopy());
         }
         boolean lacking = new ResponseInput(said, tools).read(asked.get("input"));
         ObjectNode chat = Json.object();
@@ -74,7 +75,8 @@ record ResponseRequest(
         boolean store = asked.flag("store", true);
         try {
             OpenAiRequest request =
-                    OpenAiRequest.checked(new Fields(chat), true, requestId, drawnSeed);
+                    OpenAiRequest.checked(
+                            new Fields(chat), true, requestId, drawnSeed, truncates(asked));
             if (lacking || request.adjusted().contains("messages")) {
                 hints.add("input");
             }
@@ -86,6 +88,11 @@ record ResponseRequest(
         } catch (RefusedRequest refused) {
             throw renamed(refused.problem());
         }
+    }
+
+    /** True if the client allows truncation of an input that is too long. */
+    static boolean truncates(Fields asked) {
+        return "auto".equals(asked.text("truncation"));
     }
 
     /** Faults are named as the caller's fields are. */

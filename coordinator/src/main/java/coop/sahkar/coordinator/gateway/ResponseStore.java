@@ -4,6 +4,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
+import tools.jackson.databind.JsonNode;
 import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
@@ -40,6 +41,20 @@ final class ResponseStore {
                 || bytes > GatewayLimits.MAX_KEPT_RESPONSES_BYTES) {
             forget(entries.keySet().iterator().next());
         }
+    }
+
+    /** Drops the oldest messages, system messages aside, until the response can be stored. */
+    static Kept truncated(Kept kept) {
+        int excess = size(kept) - GatewayLimits.MAX_KEPT_RESPONSE_BYTES;
+        ArrayNode messages = Json.array();
+        for (JsonNode message : kept.messages()) {
+            if (excess > 0 && !message.path("role").asString("").equals("system")) {
+                excess -= Json.bytes(message).length;
+            } else {
+                messages.add(message);
+            }
+        }
+        return new Kept(kept.account(), messages, kept.response());
     }
 
     /** An account's answer, or null. */

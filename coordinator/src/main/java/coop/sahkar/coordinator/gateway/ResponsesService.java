@@ -42,8 +42,8 @@ final class ResponsesService extends JsonService {
             }
             ResponseRequest request = read(asked, context);
             ResponsesFormat format = format(request, account);
-            return "auto".equals(asked.text("truncation"))
-                    ? answering.startFitting(request.request(), format, caller, "input")
+            return ResponseRequest.truncates(asked)
+                    ? answering.startFitting(request.request(), format, caller)
                     : answering.start(request.request(), format, caller);
         } catch (RefusedRequest refused) {
             return OpenAiErrors.response(refused.problem());
@@ -118,7 +118,9 @@ final class ResponsesService extends JsonService {
             ObjectNode response,
             ObjectNode message) {
         ArrayNode messages = request.said().deepCopy().add(message);
-        store.put(id, new ResponseStore.Kept(account, messages, response), time.unixMillis());
+        ResponseStore.Kept kept = new ResponseStore.Kept(account, messages, response);
+        boolean truncates = ResponseRequest.truncates(request.asked());
+        store.put(id, truncates ? ResponseStore.truncated(kept) : kept, time.unixMillis());
     }
 
     /** {@code GET} and {@code DELETE} of {@code /v1/responses/{id}}. */

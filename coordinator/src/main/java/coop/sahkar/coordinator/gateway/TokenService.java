@@ -76,7 +76,8 @@ final class TokenService extends JsonService {
                         .setWithPieces(pieces)
                         .setWithText(kind == Kind.TEMPLATE);
         if (fields.has("messages") || kind == Kind.TEMPLATE) {
-            Chat.Builder chat = new ChatReader().read(fields.get("messages")).toBuilder();
+            Chat.Builder chat =
+                    new ChatReader(new HistoryRepairs()).read(fields.get("messages")).toBuilder();
             TemplateWishes.write(fields, chat);
             request.setChat(chat.addAllTools(ToolReader.read(fields).toWire()))
                     .setWithoutAnswer(!fields.flag("add_generation_prompt", true));

@@ -179,7 +179,12 @@ class DefaultsTest {
         assertThat(caller.post(RESPONSES, next.formatted(ScriptedPool.NAME, id)).status())
                 .isEqualTo(200);
         assertThat(asked().getChat().getMessages(0).getContent()).isEqualTo("Fine");
-        Caller.Reply gone = caller.post(RESPONSES, next.formatted(ScriptedPool.NAME, "msg_0"));
+        Caller.Reply expired = caller.post(RESPONSES, next.formatted(ScriptedPool.NAME, "msg_0"));
+        assertThat(expired.header(AnswerHeaders.ADJUSTED)).isEqualTo("input");
+        assertThat(asked().getChat().getMessages(0).getContent()).isEqualTo("And you?");
+        Caller.Reply gone =
+                caller.post(
+                        RESPONSES, "{\"input\":[{\"type\":\"item_reference\",\"id\":\"msg_0\"}]}");
         assertThat(gone.status()).isEqualTo(404);
         assertThat(gone.body()).contains("msg_0");
     }
@@ -188,6 +193,35 @@ class DefaultsTest {
     @Test
     void anEvaluationHarnessFindsATokenizer() {
         assertThat(caller.get("/tokenizer_info").json().isObject()).isTrue();
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            textBlock =
+                    """
+                    0        | unload
+                    0.0      | unload
+                    "0"      | unload
+                    "0s"     | unload
+                    "0h0m0s" | unload
+                    "0.0ms"  | unload
+                    "10s"    | load
+                    "0.5s"   | load
+                    -1       | load
+                    null     | load
+                    """)
+    void ollamaUnloadsWhenKeepAliveIsZero(String keepAlive, String reason) {
+        String body = "{\"model\":\"%s\",\"keep_alive\":%s".formatted(ScriptedPool.NAME, keepAlive);
+        assertThat(
+                        List.of(
+                                caller.post("/api/generate", body + "}"),
+                                caller.post("/api/chat", body + ",\"messages\":[]}"),
+                                caller.post(
+                                        "/api/generate",
+                                        body + ",\"prompt\":\"?\",\"stream\":false}")))
+                .extracting(reply -> reply.json().get("done_reason").stringValue())
+                .containsExactly(reason, reason, "stop");
     }
 
     @Test

@@ -179,8 +179,9 @@ class GenerationServiceTest {
     }
 
     @Test
-    void aResultOfNoCallIsRefused() {
-        GenerateRequest bad =
+    void aResultWhoseCallWasTrimmedGetsACall() {
+        ScriptedHead head = fixture.head("a", ScriptedHead.saying("x"));
+        GenerateRequest trimmed =
                 request().toBuilder()
                         .setChat(
                                 request().getChat().toBuilder()
@@ -189,9 +190,12 @@ class GenerationServiceTest {
                                                         .setRole("tool")
                                                         .setCallId("call_1")))
                         .build();
-        List<GenerationEvent> events = all(stub.generate(bad));
-        assertThat(events.getFirst().getFailed().getProblem().getField())
-                .isEqualTo("messages[1].tool_call_id");
+        assertThat(all(stub.generate(trimmed)).getLast().hasFinished()).isTrue();
+        List<ChatMessage> sent = head.requests.getLast().getRequest().getChat().getMessagesList();
+        assertThat(sent)
+                .extracting(ChatMessage::getRole)
+                .containsExactly("user", "assistant", "tool");
+        assertThat(sent.get(1).getCalls(0).getId()).isEqualTo("call_1");
     }
 
     @Test

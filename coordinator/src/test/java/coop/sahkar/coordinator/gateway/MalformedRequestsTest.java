@@ -144,20 +144,15 @@ class MalformedRequestsTest {
                 "{\"model\":\"tiny-Q8_0\",\"messages\":[{}]}                    | messages[0].role",
                 "{\"model\":\"m\",\"messages\":[{\"role\":1,\"content\":\"\"}]} | messages[0].role",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"king\",\"content\":\"\"}]}|messages[0].role",
-                "{\"model\":\"m\",\"messages\":[{\"role\":\"tool\",\"content\":\"\"}]}|messages[0].tool_call_id",
-                "{\"model\":\"m\",\"messages\":[{\"role\":\"tool\",\"tool_call_id\":\"x\",\"content\":\"\"}]}|messages[0].tool_call_id",
-                "{\"model\":\"m\",\"messages\":[{\"role\":\"function\",\"content\":\"\"}]}|messages[0].role",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"user\"}]}           | messages[0].content",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"content\":5}]}|messages[0].content",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"content\":[5]}]}|messages[0].content[0]",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"content\":[{\"type\":\"image_url\"}]}]}|messages[0].content[0].type",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"content\":[{\"type\":\"text\"}]}]}|messages[0].content[0].text",
-                "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"content\":\"\\ud800\"}]}|messages[0].content",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"assistant\",\"content\":\"\",\"tool_calls\":[{}]}]}|messages[0].tool_calls[0]",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"assistant\",\"tool_calls\":{\"a\":1}}]}|messages[0].tool_calls",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"tool_calls\":[]}]}|messages[0].content",
                 "{\"model\":\"m\",\"messages\":[{\"role\":\"user\",\"content\":\"\",\"tool_calls\":[{\"id\":\"a\"}]}]}|messages[0].tool_calls",
-                "{\"model\":\"m\",\"messages\":[{\"role\":\"assistant\",\"tool_calls\":[{\"id\":\"a\",\"function\":{\"name\":\"f\",\"arguments\":{}}}]}]}|messages[0].tool_calls[0].function.arguments",
             })
     void aBadBodyIsExplained(String body, String param) {
         assertRefused(fixture.caller.chat(body), 400, param);

@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
 import com.google.protobuf.ByteString;
+import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.Chat;
@@ -280,6 +281,12 @@ final class ScriptedHead extends HeadGrpc.HeadImplBase implements AutoCloseable 
     public void tokenize(TokenizeRequest request, StreamObserver<TokenizeReply> observer) {
         TokenizeReply.Builder reply = TokenizeReply.newBuilder();
         tokenized.add(request);
+        if (request.getText().length() > Limits.MAX_TOKENIZE_BYTES) {
+            observer.onNext(
+                    reply.setProblem(Wire.toWire(Problem.inField("prompt", "Too long."))).build());
+            observer.onCompleted();
+            return;
+        }
         String said = request.hasChat() ? rendered(request.getChat()) : request.getText();
         String text = (request.getAddSpecial() ? "^" : "") + said;
         for (int i = 0; request.getParseSpecial() && i < markup.size(); i++) {

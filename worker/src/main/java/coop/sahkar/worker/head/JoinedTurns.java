@@ -1,6 +1,7 @@
 package coop.sahkar.worker.head;
 
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 
 /**
@@ -14,9 +15,16 @@ final class JoinedTurns {
 
     /** The system's messages in one at the beginning, and neighbours of one role in one. */
     static List<ChatTurn> joined(List<ChatTurn> turns) {
+        List<ChatTurn> ordered =
+                turns.stream().sorted(Comparator.comparing(turn -> !system(turn))).toList();
         List<ChatTurn> joined = new ArrayList<>();
-        turns.stream().filter(JoinedTurns::system).forEach(turn -> add(joined, turn));
-        turns.stream().filter(turn -> !system(turn)).forEach(turn -> add(joined, turn));
+        int start = 0;
+        for (int end = 1; end <= ordered.size(); end++) {
+            if (end == ordered.size() || !mayJoin(ordered.get(end - 1), ordered.get(end))) {
+                joined.add(join(ordered.subList(start, end)));
+                start = end;
+            }
+        }
         return joined;
     }
 
@@ -35,16 +43,13 @@ final class JoinedTurns {
         return turn.role().equals("system");
     }
 
-    private static void add(List<ChatTurn> joined, ChatTurn turn) {
-        ChatTurn last = joined.isEmpty() ? null : joined.getLast();
-        if (last == null
-                || !last.role().equals(turn.role())
-                || last.callsOrAnswers()
-                || turn.callsOrAnswers()) {
-            joined.add(turn);
-            return;
-        }
-        joined.removeLast();
-        joined.add(new ChatTurn(turn.role(), last.content() + BETWEEN + turn.content()));
+    private static boolean mayJoin(ChatTurn one, ChatTurn next) {
+        return one.role().equals(next.role()) && !one.callsOrAnswers() && !next.callsOrAnswers();
+    }
+
+    private static ChatTurn join(List<ChatTurn> run) {
+        List<String> texts = run.stream().map(ChatTurn::content).toList();
+        ChatTurn first = run.getFirst();
+        return run.size() == 1 ? first : new ChatTurn(first.role(), String.join(BETWEEN, texts));
     }
 }

@@ -1,0 +1,56 @@
+package coop.sahkar.coordinator.gateway;
+
+import java.util.function.BiConsumer;
+import tools.jackson.databind.JsonNode;
+
+/**
+ * Decides whether a faulty message is repaired or refused, and records whether any was repaired.
+ *
+ * <p>Clients resend the whole history, often including a message that was just refused. So only the
+ * latest turn can be refused: the last message, and the user message that the response is for if
+ * only system messages or an assistant prefill follow it.
+ */
+final class HistoryRepairs {
+    private boolean inLatestTurn = true;
+    private boolean any;
+
+    /** Passes each message to {@code reader} with its path, such as {@code messages[2]}. */
+    void forEach(JsonNode messages, String field, BiConsumer<JsonNode, String> reader) {
+        int last = messages.size() - 1;
+        int question = role(messages, last).equals("assistant") ? last - 1 : last;
+        while (role(messages, question).matches("system|developer")) {
+            question--;
+        }
+        for (int i = 0; i <= last; i++) {
+            inLatestTurn = i == last || (i == question && role(messages, i).equals("user"));
+            reader.accept(messages.get(i), field + "[" + i + "]");
+        }
+    }
+
+    private static String role(JsonNode messages, int index) {
+        return messages.path(index).path("role").asString("");
+    }
+
+    /**
+     * Reports a fault that the caller goes on to repair.
+     *
+     * @param problem completes a sentence that begins with {@code field}
+     * @throws RefusedRequest if the fault is in the latest turn
+     */
+    void refuseIfLatest(String field, String problem) {
+        if (inLatestTurn) {
+            throw new RefusedRequest(field, field + " " + problem);
+        }
+        repaired();
+    }
+
+    /** Records a repair that is acceptable in any turn. */
+    void repaired() {
+        any = true;
+    }
+
+    /** True if something was repaired or dropped. */
+    boolean any() {
+        return any;
+    }
+}
