@@ -171,12 +171,12 @@ class FittingTest {
 
     @Test
     void aGeneratePromptLosesItsMiddleRawOrNot() {
-        String body = "{\"model\":\"%s\",\"raw\":%s,\"prompt\":\"<s>%sEnd\"}";
         for (boolean raw : List.of(false, true)) {
             Caller.Reply reply =
                     caller.post(
                             "/api/generate",
-                            body.formatted(ScriptedPool.NAME, raw, "x".repeat(900)));
+                            "{\"model\":\"%s\",\"raw\":%s,\"prompt\":\"<s>%sEnd\"}"
+                                    .formatted(ScriptedPool.NAME, raw, "x".repeat(900)));
             assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo("prompt");
             assertThat(raw ? head.requests.getLast().getRequest().getPrompt() : asked().getLast())
                     .hasSizeBetween(300, 384)
@@ -188,9 +188,11 @@ class FittingTest {
     @Test
     void fillInKeepsTheTextAroundTheCursor() {
         head.markup = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
-        String body = "{\"model\":\"%s\",\"prompt\":\"a%sb\",\"suffix\":\"c%<sd\"}";
         Caller.Reply reply =
-                caller.post("/api/generate", body.formatted(ScriptedPool.NAME, "x".repeat(900)));
+                caller.post(
+                        "/api/generate",
+                        "{\"model\":\"%s\",\"prompt\":\"a%sb\",\"suffix\":\"c%<sd\"}"
+                                .formatted(ScriptedPool.NAME, "x".repeat(900)));
         assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo("prompt");
         assertThat(head.requests.getLast().getRequest().getTokens().getTokensList())
                 .hasSizeBetween(300, 384)

@@ -9,7 +9,6 @@ import coop.sahkar.proto.v1.Started;
 import java.net.http.HttpRequest;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
-import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
@@ -21,12 +20,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Faulty histories in every API. JSON is written with single quotes. */
 class HistoryRepairsTest {
-    private static final Map<String, String> PATHS =
-            Map.of(
-                    "chat", "/v1/chat/completions",
-                    "anthropic", "/v1/messages",
-                    "responses", "/v1/responses",
-                    "ollama", "/api/chat");
     private static final String QUESTION = "{'role':'user','content':'Q'}";
 
     private static GatewayFixture fixture;
@@ -43,6 +36,15 @@ class HistoryRepairsTest {
         fixture.close();
     }
 
+    private static String path(String api) {
+        return switch (api) {
+            case "anthropic" -> "/v1/messages";
+            case "responses" -> "/v1/responses";
+            case "ollama" -> "/api/chat";
+            default -> "/v1/chat/completions";
+        };
+    }
+
     private static String field(String api) {
         return api.equals("responses") ? "input" : "messages";
     }
@@ -54,7 +56,7 @@ class HistoryRepairsTest {
     }
 
     private static Caller.Reply post(String api, String messages) {
-        return fixture.caller.post(PATHS.get(api), body(api, messages, ""));
+        return fixture.caller.post(path(api), body(api, messages, ""));
     }
 
     private static List<ChatMessage> received() {
@@ -131,8 +133,9 @@ class HistoryRepairsTest {
     @CsvSource({"system, 400", "assistant, 400", "tool, 200"})
     void theQuestionIsPartOfTheLatestTurnUntilItIsAnswered(String next, int status) {
         String messages =
-                "{'role':'user','content':[{'type':'image_url'}]},{'role':'%s','content':'A'}";
-        assertThat(post("chat", messages.formatted(next)).status()).isEqualTo(status);
+                "{'role':'user','content':[{'type':'image_url'}]},{'role':'%s','content':'A'}"
+                        .formatted(next);
+        assertThat(post("chat", messages).status()).isEqualTo(status);
     }
 
     /** CALL(a) is an assistant message with that call, and RESULT(a) its result. */
@@ -208,7 +211,7 @@ class HistoryRepairsTest {
                         .getBytes(StandardCharsets.ISO_8859_1);
         HttpRequest request =
                 fixture.caller
-                        .request(PATHS.get(api))
+                        .request(path(api))
                         .header("content-type", "application/json")
                         .POST(HttpRequest.BodyPublishers.ofByteArray(latin1))
                         .build();
@@ -258,7 +261,7 @@ class HistoryRepairsTest {
             String more = ",'stream':%s,'user':'\\ud83d'".formatted(stream);
             assertThat(
                             fixture.caller
-                                    .post(PATHS.get(api), body(api, QUESTION, more))
+                                    .post(path(api), body(api, QUESTION, more))
                                     .header(AnswerHeaders.ADJUSTED))
                     .isEqualTo("user, " + field(api));
         } finally {
