@@ -2,6 +2,7 @@ package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.accounts.Gate;
 import coop.sahkar.coordinator.audit.AuditLoop;
+import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.cluster.ClusterService;
 import coop.sahkar.coordinator.cluster.ClusterWatch;
 import coop.sahkar.coordinator.cluster.Gateways;
@@ -82,6 +83,7 @@ public final class Coordinator implements AutoCloseable {
     private final PoolRepairs repairs;
     private final RoutesService repairing;
     private final AuditLoop audits;
+    private final ModelFaults modelFaults;
     private final PoolLook look;
     private final WorkerDoor workers;
     private final ModelsService models;
@@ -140,6 +142,7 @@ public final class Coordinator implements AutoCloseable {
         this.repairs = repairs(log, latencies, losses, signer, clock);
         this.repairing = new RoutesService(tickets, repairs, repairLog);
         this.audits = new AuditLoop(log, attendance, unixMillis, time);
+        this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.look = look(log, attendance, latencies, repairLog, placement::reason, relay);
         this.gateways = new Gateways(id, options.advertised(), log);
         this.members = new MembersService(identity, log, gateways, unixMillis, random, time);
@@ -223,6 +226,7 @@ public final class Coordinator implements AutoCloseable {
                 latencies,
                 mending,
                 audits.counts(),
+                modelFaults,
                 shortfalls,
                 relays::bytes);
     }
@@ -496,6 +500,11 @@ public final class Coordinator implements AutoCloseable {
         return audits;
     }
 
+    /** The models that fail on every route. */
+    public ModelFaults modelFaults() {
+        return modelFaults;
+    }
+
     /**
      * Ends the workers' streams, stops planning, posts the last usage, closes the log. Committed
      * state stays.
@@ -503,6 +512,7 @@ public final class Coordinator implements AutoCloseable {
     @Override
     public void close() {
         audits.close();
+        modelFaults.close();
         workers.close();
         relay.close();
         models.close();

@@ -3,6 +3,7 @@ package coop.sahkar.proto;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.FloatBuffer;
+import java.nio.IntBuffer;
 import java.nio.ShortBuffer;
 
 /**
@@ -12,6 +13,11 @@ import java.nio.ShortBuffer;
 public final class HiddenStates {
     // Loops over arrays of this length are what the JIT turns into vector conversions.
     private static final int RUN = 1024;
+
+    // Bit patterns of F32 magnitudes. They sort like the values, with infinity and NaN on top.
+    private static final int MAGNITUDE_MASK = 0x7fff_ffff;
+    private static final int F16_MAX = Float.floatToRawIntBits(65_504f);
+    private static final int F16_MIN_NORMAL = Float.floatToRawIntBits(0x1p-14f);
 
     private HiddenStates() {}
 
@@ -40,7 +46,31 @@ public final class HiddenStates {
     }
 
     /**
+     * Whether F16 represents these F32 hidden states with its full precision: in each row, the
+     * largest magnitude is zero or a normal F16 value. The rounding error is then at most 2^-11 of
+     * that magnitude.
+     *
+     * @param rows the number of hidden states in the buffer
+     */
+    public static boolean fitF16(ByteBuffer f32, int rows) {
+        IntBuffer in = f32.duplicate().order(ByteOrder.LITTLE_ENDIAN).asIntBuffer();
+        int[] row = new int[in.remaining() / rows];
+        for (int i = 0; i < rows; i++) {
+            in.get(row);
+            int max = 0;
+            for (int bits : row) {
+                max = Math.max(max, bits & MAGNITUDE_MASK);
+            }
+            if (max > F16_MAX || (max != 0 && max < F16_MIN_NORMAL)) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /**
      * Rewrites F32 values in {@code codec}: the same buffer's content for F32, else a new buffer.
+     * Check {@link #fitF16} first: F16 turns larger values into infinity.
      */
     public static ByteBuffer encode(ByteBuffer f32, HiddenCodec codec) {
         return switch (codec) {

@@ -8,6 +8,7 @@ import java.nio.ByteOrder;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -76,5 +77,22 @@ final class HiddenStatesTest {
                 .hasMessageContaining("floats");
         assertThatThrownBy(() -> HiddenStates.bytes(HiddenCodec.F32, 0, 1))
                 .hasMessageContaining("positions");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "65504, true", "-65504, true", "0, true", "0x1p-14, true",
+        "65505, false", "98407, false", "-98407, false", "3e38, false",
+        "0x1p-15, false", "-1e-9, false", "Infinity, false", "NaN, false"
+    })
+    void everyRowMustFitF16(float largestOfOneRow, boolean fits) {
+        for (int row = 0; row < 3; row++) {
+            ByteBuffer f32 = values(3 * 4, false);
+            // Tiny values beside a large one do not matter.
+            f32.asFloatBuffer()
+                    .put(row * 4, new float[] {0, largestOfOneRow / 1e9f, largestOfOneRow, 0});
+            assertThat(HiddenStates.fitF16(f32, 3)).isEqualTo(fits);
+            assertThat(f32.position()).isZero();
+        }
     }
 }

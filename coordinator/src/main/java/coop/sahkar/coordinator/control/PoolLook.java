@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.audit.AuditCounts;
+import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.coordinator.liveness.Attendance;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
@@ -38,6 +39,7 @@ public final class PoolLook {
     private final LatencyTable latencies;
     private final RepairLog repairs;
     private final AuditCounts audits;
+    private final ModelFaults modelFaults;
     private final Function<String, String> shortfalls;
     private final SessionRoom room = new SessionRoom();
     private final ToLongFunction<String> relayedBytes;
@@ -57,6 +59,7 @@ public final class PoolLook {
             LatencyTable latencies,
             RepairLog repairs,
             AuditCounts audits,
+            ModelFaults modelFaults,
             Function<String, String> shortfalls,
             ToLongFunction<String> relayedBytes) {
         this.coordinatorId = coordinatorId;
@@ -66,6 +69,7 @@ public final class PoolLook {
         this.latencies = latencies;
         this.repairs = repairs;
         this.audits = audits;
+        this.modelFaults = modelFaults;
         this.shortfalls = shortfalls;
         this.relayedBytes = relayedBytes;
     }
@@ -174,12 +178,13 @@ public final class PoolLook {
         return status.build();
     }
 
-    private static ModelCoverage coverage(ModelRecord model, Readiness readiness) {
+    private ModelCoverage coverage(ModelRecord model, Readiness readiness) {
         return ModelCoverage.newBuilder()
                 .setModelId(model.id())
                 .setBlockCount(model.manifest().blockCount())
                 .addAllMissing(readiness.missing().stream().map(Wire::toWire).toList())
                 .setExplanation(readiness.explanation())
+                .setFault(modelFaults.cause(model.id()))
                 .build();
     }
 

@@ -61,6 +61,16 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
+    public void modelFailed(String modelId, String cause) {
+        coordinator.modelFaults().record(modelId, cause);
+    }
+
+    @Override
+    public void modelResponded(String modelId) {
+        coordinator.modelFaults().clear(modelId);
+    }
+
+    @Override
     public List<ModelStatus> models() {
         return coordinator.models();
     }

@@ -80,7 +80,9 @@ public final class Gateway implements AutoCloseable {
             Coordinator coordinator, GatewayOptions options, OperatorTools tools) {
         Gateway gateway = start(new CoordinatorPool(coordinator, tools), options);
         coordinator.count(gateway::running, gateway::waiting);
-        coordinator.audits().start(new AuditCalls(gateway.runner, new SecureRandom()));
+        AuditCalls asker = new AuditCalls(gateway.runner, new SecureRandom());
+        coordinator.audits().start(asker);
+        coordinator.modelFaults().start(asker);
         return gateway;
     }
 

@@ -50,6 +50,12 @@ public interface GatewayPool {
         return new AuditCounts();
     }
 
+    /** Reports that a request for a model hit a compute fault on every route. */
+    default void modelFailed(String modelId, String cause) {}
+
+    /** Reports that a model completed a response. */
+    default void modelResponded(String modelId) {}
+
     /** Every published model, by name. */
     List<ModelStatus> models();
 

@@ -5,6 +5,7 @@ import coop.sahkar.coordinator.routing.Prospect;
 import coop.sahkar.coordinator.routing.RepairWish;
 import coop.sahkar.coordinator.routing.RouteAnswer;
 import coop.sahkar.coordinator.routing.RouteWish;
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -17,6 +18,7 @@ import io.grpc.Deadline;
 import io.grpc.Status;
 import io.grpc.SynchronizationContext;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.TimeUnit;
@@ -171,7 +173,9 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
             return Admission.draw(runner.routes(), wish(avoid));
         }
         int epoch = plan.nextEpoch();
-        String why = "the head or its coordinator was lost";
+        String why =
+                Objects.requireNonNullElse(
+                        plan.computeFault(), "the head or its coordinator was lost");
         runner.repairLog()
                 .begun(before.session(), before.modelId(), epoch, List.copyOf(avoid), why);
         RepairWish.Head former =
@@ -276,6 +280,9 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
             head = null;
             meter.finished(now());
             rests();
+            if (plan.hasTokens()) {
+                runner.modelResponded(modelId());
+            }
             end(event.toBuilder().setFinished(plan.finish(event.getFinished())).build());
         } else {
             ResumePlan.Taken taken = plan.take(event);
@@ -367,11 +374,19 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
                 }
             }
             case ResumePlan.Next.GiveUp(var problem) -> {
+                String cause = plan.computeFault();
+                if (cause != null && ComputeFaults.matches(problem)) {
+                    runner.modelFailed(modelId(), cause);
+                }
                 if (!waitsOn(problem)) {
                     end(Problems.failedEvent(problem, worker));
                 }
             }
         }
+    }
+
+    private String modelId() {
+        return Objects.requireNonNull(plan.ticket()).modelId();
     }
 
     /** Nothing was computed yet and all were full after all: it waits on rather than fail. */

@@ -215,6 +215,14 @@ final class GenerationRunner implements AutoCloseable {
         return pool.repairLog();
     }
 
+    void modelFailed(String modelId, String cause) {
+        pool.modelFailed(modelId, cause);
+    }
+
+    void modelResponded(String modelId) {
+        pool.modelResponded(modelId);
+    }
+
     Patience patience() {
         return patience;
     }

@@ -2,6 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.coordinator.limits.Verdict;
 import coop.sahkar.governance.Tier;
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SpokenTime;
 import coop.sahkar.proto.Wire;
@@ -33,9 +34,12 @@ public final class Problems {
     /**
      * What a head said, as the gateway's caller should see it: a worker that refuses our ticket,
      * does not know the model it was placed with, or speaks another protocol is a lost worker, not
-     * a fault of the caller.
+     * a fault of the caller. A compute fault keeps its cause.
      */
     public static Problem ofHead(Problem said, String worker) {
+        if (ComputeFaults.matches(said)) {
+            return ComputeFaults.of(said.message());
+        }
         return switch (said.kind()) {
             case UNAUTHORIZED, PROTOCOL, NOT_LEADER, MODEL_NOT_FOUND, CANCELLED, RATE_LIMITED ->
                     Problem.of(

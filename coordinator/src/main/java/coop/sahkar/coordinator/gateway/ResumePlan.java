@@ -1,6 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.coordinator.routing.Repairs;
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
@@ -32,6 +33,10 @@ import org.jspecify.annotations.Nullable;
  * a spare is over, or, where the pool is on its way to serve the model again, that for healing. A
  * head that found no route for itself has spent the first of these; from then on another may have
  * the session. A first request that finds no route, or only full workers, is refused at once.
+ *
+ * <p>A {@linkplain ComputeFaults compute fault} does not go away by waiting. Its worker is avoided
+ * for the rest of the generation, which fails as soon as no other route exists, or with its {@link
+ * #MAX_ATTEMPTS}th fault.
  */
 public final class ResumePlan {
     /** Workers lost in a row while no token comes; also how many tries need no pause. */
@@ -67,9 +72,12 @@ public final class ResumePlan {
     private final Patience patience;
     private final TreeMap<String, Long> lostAtMillis = new TreeMap<>();
     private final Set<String> lostSinceToken = new TreeSet<>();
+    private final Set<String> faultyWorkers = new TreeSet<>();
     private final List<Integer> committed = new ArrayList<>();
     private @Nullable Ticket ticket;
     private @Nullable Problem loss;
+    private @Nullable String computeFault;
+    private int computeFaults;
     private long deliveredBytes;
     private long lossMillis;
     private long firstFailureMillis;
@@ -142,7 +150,7 @@ public final class ResumePlan {
 
     /** Workers the next route must not use. */
     public Set<String> avoid(long nowMillis) {
-        Set<String> avoid = new TreeSet<>();
+        Set<String> avoid = new TreeSet<>(faultyWorkers);
         lostAtMillis.forEach((worker, at) -> {
             if (nowMillis - at < patience.returnMillis()) {
                 avoid.add(worker);
@@ -264,9 +272,13 @@ public final class ResumePlan {
      * @param worker id of the worker at fault
      */
     public Next failed(Problem problem, String worker, long nowMillis) {
+        if (ComputeFaults.matches(problem)) {
+            return computeFailed(problem.message(), worker, nowMillis);
+        }
         if (!problem.kind().retryable()) {
             return new Next.GiveUp(problem);
         }
+        computeFault = null;
         loss = problem;
         lossMillis = nowMillis;
         lostAtMillis.put(worker, nowMillis);
@@ -287,6 +299,27 @@ public final class ResumePlan {
                         || forTheQueue
                         || nowMillis - firstFailureMillis >= patience.healingMillis();
         return hopeless ? new Next.GiveUp(problem) : new Next.TryAgain(MAX_PAUSE_MILLIS);
+    }
+
+    private Next computeFailed(String cause, String worker, long nowMillis) {
+        faultyWorkers.add(worker);
+        computeFault = cause;
+        loss = Problems.lost(cause); // reported if the other workers stay full
+        lossMillis = nowMillis;
+        pauseMillis = patience.pauseMillis();
+        return ++computeFaults < MAX_ATTEMPTS ? new Next.TryAgain(0) : failedOnEveryRoute();
+    }
+
+    private Next failedOnEveryRoute() {
+        return new Next.GiveUp(
+                ComputeFaults.of(
+                        "The model failed on every route tried. Ask the pool's operator to check the model file and these workers: %s. Cause: %s"
+                                .formatted(String.join(", ", faultyWorkers), computeFault)));
+    }
+
+    /** The cause of the last failure if that was a compute fault; otherwise null. */
+    @Nullable String computeFault() {
+        return computeFault;
     }
 
     /**
@@ -316,8 +349,12 @@ public final class ResumePlan {
         if (before == null || !problem.kind().retryable()) {
             return new Next.GiveUp(problem);
         }
+        if (computeFault != null && problem.kind() == Problem.Kind.MODEL_INCOMPLETE) {
+            return failedOnEveryRoute();
+        }
         boolean wait = before.kind() != Problem.Kind.OVERLOADED || hasTokens();
-        int most = healing ? patience.healingMillis() : patience.spareMillis();
+        int most =
+                healing && computeFault == null ? patience.healingMillis() : patience.spareMillis();
         if (!wait || nowMillis - lossMillis >= most) {
             return new Next.GiveUp(before.withoutRoute(problem));
         }

@@ -106,6 +106,7 @@ public final class StatusFields {
         fields.put(
                 "missing_blocks", model.getMissingList().stream().map(StatusFields::pair).toList());
         fields.put("explanation", model.getExplanation());
+        fields.put("fault", model.getFault());
         return fields;
     }
 

@@ -465,6 +465,11 @@ export const WORDS = {
   ],
   finding_coordinator_silent: ["", "{address} का समन्वयक उत्तर नहीं दे रहा।"],
   mend_coordinator_silent: ["", "उसकी मशीन पर: sahkar coordinator"],
+  finding_model_failing: ["", "मॉडल {model} हर रूट पर विफल रहा: {reason}"],
+  mend_model_failing: [
+    "",
+    "मॉडल की फ़ाइल जाँचें और सही प्रति प्रकाशित करें; फ़ाइल सही हो तो बताए गए वर्कर को फिर से चालू करें",
+  ],
   finding_worker_restless: ["", "वर्कर {worker} बार-बार आता-जाता है: पिछले घंटे में वह {times} बार आया।"],
   mend_worker_restless: ["", "उसके डेटा फ़ोल्डर में logs/worker.log देखें, और उसका नेटवर्क भी"],
   finding_worker_relayed: [

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.gateway.ResumePlan.Next;
 import coop.sahkar.coordinator.gateway.ResumePlan.Taken;
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
@@ -45,6 +46,29 @@ class ResumePlanTest {
         } else {
             assertThat(next).isEqualTo(new Next.GiveUp(Problem.of(kind, "it failed")));
         }
+    }
+
+    @Test
+    void afterAComputeFaultFullWorkersAreAwaitedAndTheModelIsNotBlamed() {
+        Problem full = Problem.of(Problem.Kind.OVERLOADED, "All are full.");
+        plan.drawn(ticket(1));
+        plan.failed(ComputeFaults.of("It produced NaN."), "w1", 0);
+        assertThat(plan.noRoute(full, true, PATIENCE.spareMillis() - 1))
+                .isInstanceOf(Next.TryAgain.class);
+        assertThat(plan.avoid(PATIENCE.healingMillis())).containsExactly("w1");
+        assertThat(plan.noRoute(full, true, PATIENCE.spareMillis()))
+                .isEqualTo(new Next.GiveUp(Problems.lost("It produced NaN.").withoutRoute(full)));
+    }
+
+    @Test
+    void aLossAfterAComputeFaultWaitsForThePoolToHeal() {
+        plan.drawn(ticket(1));
+        plan.failed(ComputeFaults.of("It produced NaN."), "w1", 0);
+        plan.drawn(ticket(2));
+        plan.failed(lost(), "w2", 0);
+        Problem incomplete = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "Layers are missing.");
+        assertThat(plan.noRoute(incomplete, true, PATIENCE.spareMillis()))
+                .isInstanceOf(Next.TryAgain.class);
     }
 
     @Test

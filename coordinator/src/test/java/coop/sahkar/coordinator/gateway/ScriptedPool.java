@@ -80,6 +80,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     final Map<String, String> endpoints = new LinkedHashMap<>();
     final List<Draw> draws = new CopyOnWriteArrayList<>();
     final List<Integer> released = new CopyOnWriteArrayList<>();
+    final List<String> modelFailures = new CopyOnWriteArrayList<>();
     final Set<String> gone = new CopyOnWriteArraySet<>();
     volatile @Nullable Problem refusal;
 
@@ -121,6 +122,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
         endpoints.clear();
         draws.clear();
         released.clear();
+        modelFailures.clear();
         gone.clear();
         refusal = null;
         signer = null;
@@ -143,6 +145,11 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     @Override
     public UsageDesk usage() {
         return usage;
+    }
+
+    @Override
+    public void modelFailed(String modelId, String cause) {
+        modelFailures.add(cause);
     }
 
     synchronized void add(String worker, String endpoint) {

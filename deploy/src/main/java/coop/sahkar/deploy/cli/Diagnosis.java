@@ -53,6 +53,7 @@ final class Diagnosis {
         }
         seen.others().forEach(diagnosis::silent);
         seen.pool().ifPresent(diagnosis::pool);
+        diagnosis.failingModels();
         seen.coordinators().forEach(diagnosis::version);
         seen.pool().ifPresent(diagnosis::workerVersions);
         diagnosis.backups();
@@ -153,6 +154,20 @@ final class Diagnosis {
                     Map.of("blocks", blocks.spans(), "model", blocks.model()));
         }
         pool.getWorkersList().forEach(this::worker);
+    }
+
+    /** Each coordinator knows only the failures of its own requests. */
+    private void failingModels() {
+        SortedMap<String, String> causes = new TreeMap<>();
+        seen.coordinators().stream()
+                .flatMap(pool -> pool.getModelsList().stream())
+                .filter(model -> !model.getFault().isEmpty())
+                .forEach(model -> causes.putIfAbsent(model.getModelId(), model.getFault()));
+        causes.forEach((modelId, cause) ->
+                add(
+                        Urgency.NOW,
+                        Fault.MODEL_FAILING,
+                        Map.of("model", StatusReport.name(modelId), "reason", withoutEnd(cause))));
     }
 
     private void silent(String address, Optional<PoolStatus> answer) {

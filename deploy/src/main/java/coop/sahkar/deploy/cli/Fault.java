@@ -45,6 +45,9 @@ enum Fault {
             Where.POOL,
             "One worker alone serves blocks {blocks} of {model}: if it goes, the model does",
             "sahkar worker, on one more machine"),
+    MODEL_FAILING(
+            "Model {model} failed on every route: {reason}",
+            "check the model file and publish an intact copy; if it is intact, restart the worker named"),
     WORKER_RESTLESS(
             "Worker {worker} comes and goes: it came {times} times in the last hour",
             "see logs/worker.log in its data folder, and its network"),

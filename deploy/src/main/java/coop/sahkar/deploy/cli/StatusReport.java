@@ -171,16 +171,22 @@ final class StatusReport {
                             .map(span -> new Span(span.getFirst(), span.getEnd()))
                             .toList();
             boolean ready = missing.isEmpty() && model.getExplanation().isEmpty();
+            String served = model.getFault().isEmpty() ? "ready" : "failing";
             table.row(
                     name(model.getModelId()),
                     model.getBlockCount(),
                     Amounts.blocks(missing),
-                    ready ? "ready" : "not ready");
+                    ready ? served : "not ready");
             if (!model.getExplanation().isEmpty()) {
                 why.append(name(model.getModelId()))
                         .append(": ")
                         .append(model.getExplanation())
                         .append('\n');
+            }
+            if (!model.getFault().isEmpty()) {
+                why.append(
+                        "%s failed on every route: %s\n"
+                                .formatted(name(model.getModelId()), model.getFault()));
             }
         }
         return table + (why.isEmpty() ? "" : "\n" + why);

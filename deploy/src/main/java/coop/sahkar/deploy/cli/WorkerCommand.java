@@ -148,6 +148,7 @@ final class WorkerCommand extends Subcommand {
             split = ",",
             description = {
                 "How hidden states travel to the next worker: F32 (exact) or F16 (half the bytes).",
+                "Frames with values outside F16's range always go as F32.",
                 "Default: F32 within this machine, else F16."
             })
     private List<HiddenCodec> codecs = List.of();

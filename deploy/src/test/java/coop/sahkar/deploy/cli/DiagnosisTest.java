@@ -112,6 +112,16 @@ class DiagnosisTest {
     }
 
     @Test
+    void aFailingModelIsReportedOnceWhicheverCoordinatorsSawIt() {
+        PoolStatus.Builder beta = pool.clone().setCoordinatorId("beta");
+        beta.getModelsBuilder(0).setFault("It produced NaN.");
+        others = Map.of("10.0.0.2:7311", Optional.of(beta.build()));
+        first(Urgency.NOW, "Model tiny failed on every route: It produced NaN");
+        pool.getModelsBuilder(0).setFault("It produced infinity.");
+        assertThat(findings()).hasSize(1);
+    }
+
+    @Test
     void partsOfModels() {
         change("there", worker -> worker.clearShards());
         first(Urgency.SOON, "One worker alone serves blocks 0-3 of tiny");

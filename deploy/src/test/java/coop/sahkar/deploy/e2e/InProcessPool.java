@@ -88,10 +88,7 @@ final class InProcessPool extends Pool {
 
     /** Like {@link #serve(int)}, with the given codecs for hidden states. */
     void serve(int stages, List<HiddenCodec> codecs) throws Exception {
-        for (int i = 1; i <= stages; i++) {
-            workers.add(startWorker("worker-" + i, codecs));
-        }
-        awaitPresent(stages);
+        startWorkers(stages, codecs);
         publish(Distribution.bundledModel(), stages);
         for (Member member : members) {
             await("the model to be ready at " + member.coordinator().id())
@@ -102,6 +99,14 @@ final class InProcessPool extends Pool {
         if (stages > 1) {
             awaitSpares(); // so that no test runs while the placement still changes
         }
+    }
+
+    /** Starts the pool's workers, and waits until they are present. */
+    void startWorkers(int count, List<HiddenCodec> codecs) throws WorkerException {
+        for (int i = 1; i <= count; i++) {
+            workers.add(startWorker("worker-" + i, codecs));
+        }
+        awaitPresent(count);
     }
 
     private WorkerNode startWorker(String id, List<HiddenCodec> codecs) throws WorkerException {

@@ -12,7 +12,6 @@ import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.deploy.judge.Judge;
 import coop.sahkar.deploy.judge.Verdict;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.SystemStage;
@@ -103,7 +102,7 @@ class RealModelIT {
                         question.equals(QUESTIONS.getLast())
                                 ? struck(pool, greedy(pool, whole, question))
                                 : pool.client().complete(greedy(pool, whole, question));
-                Verdict verdict = judged(whole, question, answer);
+                Verdict verdict = whole.judge(question, answer, MAX_TOKENS);
                 System.out.println(question + " " + verdict);
                 assertThat(verdict.right()).as("%s %s", question, answer.text()).isTrue();
             }
@@ -148,16 +147,6 @@ class RealModelIT {
         page.waitForCondition(() ->
                 String.join("", page.locator(ANSWER).allTextContents()).length()
                         > letters + SOME_LETTERS);
-    }
-
-    private static Verdict judged(WholeModel whole, String question, Completion answer)
-            throws Exception {
-        String expected = whole.answer(question, MAX_TOKENS);
-        boolean ended = answer.finishReason() == Completion.FinishReason.STOP;
-        return answer.text().equals(expected)
-                ? new Verdict.Same()
-                : Judge.judge(
-                        expected, answer.text(), whole.choices(question, answer.text(), ended));
     }
 
     private static InferenceRequest greedy(TestPool pool, WholeModel whole, String question) {

@@ -1,8 +1,10 @@
 package coop.sahkar.deploy.e2e;
 
+import coop.sahkar.client.Completion;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.deploy.judge.Choice;
 import coop.sahkar.deploy.judge.Judge;
+import coop.sahkar.deploy.judge.Verdict;
 import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.engine.TokenChance;
@@ -77,6 +79,16 @@ final class WholeModel implements AutoCloseable {
             logits = goOn(token);
         }
         return text.toString(StandardCharsets.UTF_8);
+    }
+
+    /** Compares a pool's greedy completion of at most {@code maxTokens} with this model's. */
+    Verdict judge(String question, Completion completion, int maxTokens) throws StageException {
+        String expected = answer(question, maxTokens);
+        boolean ended = completion.finishReason() == Completion.FinishReason.STOP;
+        return completion.text().equals(expected)
+                ? new Verdict.Same()
+                : Judge.judge(
+                        expected, completion.text(), choices(question, completion.text(), ended));
     }
 
     /**

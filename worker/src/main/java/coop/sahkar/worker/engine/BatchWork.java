@@ -79,7 +79,7 @@ final class BatchWork {
         for (Slice slice : slices) {
             meter.rowsAgain.addAndGet(slice.session().computed(slice));
         }
-        List<StageMessage> forItself = delivery.send(slices, nanos, refused::accept);
+        List<StageMessage> forItself = delivery.send(slices, nanos, refused);
         for (Slice slice : slices) {
             slice.session().touch(done);
             heads.tell(slice.session(), head -> head.computed(nanos));

@@ -12,8 +12,8 @@ import org.jspecify.annotations.Nullable;
  * the oldest on disk where there is one, the others in memory. Bounded: when memory runs out the
  * oldest go to disk, and when that does the oldest are forgotten.
  *
- * <p>Rows are kept as the next stage has seen them, in the codec of the link they went over: to
- * send them again makes the same bits there, at half the size where the link is F16.
+ * <p>Rows are kept as the next stage has seen them, in the codec of the frame they went in, so an
+ * F16 frame takes half the memory and replays with the same bits.
  *
  * <p>While all goes well it only keeps references to frames that were built anyway. Bytes are
  * copied when positions are sent again: decode frames of one position are joined into chunks then,

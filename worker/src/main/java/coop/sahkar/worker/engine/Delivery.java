@@ -1,5 +1,6 @@
 package coop.sahkar.worker.engine;
 
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.engine.StageMessage.Frame;
@@ -36,7 +37,7 @@ final class Delivery {
      * @return what is for this very stage, because it is head and tail at once
      */
     List<StageMessage> send(
-            List<Slice> slices, long ownNanos, BiConsumer<Slice, RuntimeException> failed) {
+            List<Slice> slices, long ownNanos, BiConsumer<Slice, Exception> failed) {
         int ownMicros = (int) Math.min(Integer.MAX_VALUE, TimeUnit.NANOSECONDS.toMicros(ownNanos));
         List<StageMessage> own = new ArrayList<>();
         for (Slice slice : slices) {
@@ -54,7 +55,7 @@ final class Delivery {
             } else {
                 try {
                     sendToHead(slice, ownMicros, own);
-                } catch (IllegalStateException | IllegalArgumentException e) {
+                } catch (StageException | IllegalStateException | IllegalArgumentException e) {
                     // Logits or sampling of this one session; the others have nothing to do with
                     // it.
                     failed.accept(slice, e);
@@ -65,7 +66,8 @@ final class Delivery {
         return own;
     }
 
-    private void sendToHead(Slice slice, int ownMicros, List<StageMessage> own) {
+    private void sendToHead(Slice slice, int ownMicros, List<StageMessage> own)
+            throws StageException {
         StageSession session = slice.session();
         RouteStage head = session.ticket().head();
         if (slice.wantToken()) {
@@ -86,7 +88,7 @@ final class Delivery {
     }
 
     /** Chooses the token behind the last that is no draft, and goes on while drafts are right. */
-    private List<Token> tokens(Slice slice, int ownMicros) {
+    private List<Token> tokens(Slice slice, int ownMicros) throws StageException {
         StageSession session = slice.session();
         List<Token> tokens = new ArrayList<>(1 + slice.drafts());
         int index = slice.count() - slice.drafts();
@@ -115,13 +117,16 @@ final class Delivery {
 
     /** What is told when the library refuses to compute. */
     static Problem refusal(Slice slice, Exception why) {
-        return Problem.of(
-                Problem.Kind.INTERNAL,
+        String message =
                 "Worker %s could not compute positions %d to %d: %s"
                         .formatted(
                                 slice.session().self().workerId(),
                                 slice.firstPosition(),
                                 slice.endPosition(),
-                                why.getMessage()));
+                                why.getMessage());
+        // A sampler's failure comes from the request, and another worker would repeat it.
+        return why instanceof StageException
+                ? ComputeFaults.of(message)
+                : Problem.of(Problem.Kind.INTERNAL, message);
     }
 }

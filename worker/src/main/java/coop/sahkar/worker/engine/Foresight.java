@@ -116,8 +116,7 @@ final class Foresight {
                 && isOf(session, frame.session(), frame.epoch())
                 && frame.firstPosition() == session.end()
                 && frame.wantToken()
-                && HiddenStates.fault(frame, stage.shape(), session.ticket().maxPositions())
-                        == null;
+                && HiddenStates.problem(frame, stage.shape(), session) == null;
     }
 
     private static boolean fits(StageSession session, Token token) {

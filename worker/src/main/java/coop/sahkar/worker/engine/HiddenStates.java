@@ -1,6 +1,10 @@
 package coop.sahkar.worker.engine;
 
+import coop.sahkar.proto.ComputeFaults;
+import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
+import coop.sahkar.proto.Problem;
+import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.engine.StageMessage.Frame;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
@@ -22,8 +26,31 @@ final class HiddenStates {
 
     private HiddenStates() {}
 
-    /** What is wrong with a frame from another stage, in a sentence; null if nothing is. */
-    static @Nullable String fault(Frame frame, StageShape shape, int maxPositions) {
+    /** Validates a frame that the previous stage sent for a session; null if it is valid. */
+    static @Nullable Problem problem(Frame frame, StageShape shape, StageSession session) {
+        String malformed = fault(frame, shape, session.ticket().maxPositions());
+        if (malformed != null) {
+            return Problem.of(Problem.Kind.PROTOCOL, malformed);
+        }
+        if (finite(frame)) {
+            return null;
+        }
+        RouteStage sender = session.ticket().stages().get(session.index() - 1);
+        // Only older releases put non-finite values into an F16 frame.
+        String advice =
+                frame.codec() == HiddenCodec.F16
+                        ? " They may have overflowed F16: upgrade that worker, or start it with --codec F32."
+                        : "";
+        return ComputeFaults.inFrame(
+                "Worker %s produced NaN or infinite hidden states in layers %d to %d.%s"
+                        .formatted(
+                                sender.workerId(),
+                                sender.span().first(),
+                                sender.span().end() - 1,
+                                advice));
+    }
+
+    private static @Nullable String fault(Frame frame, StageShape shape, int maxPositions) {
         int width = shape.width();
         int rows = frame.tokens().length;
         if (rows < 1 || rows > Limits.MAX_FRAME_POSITIONS) {
@@ -45,10 +72,6 @@ final class HiddenStates {
         if (frame.drafts() > 0 && (!frame.wantToken() || frame.drafts() >= rows)) {
             return "A frame of %d positions names %d of them as drafts, though it wants %s token."
                     .formatted(rows, frame.drafts(), frame.wantToken() ? "a" : "no");
-        }
-        if (!finite(frame)) {
-            return "A frame from position %d on carries hidden states that are no numbers."
-                    .formatted(frame.firstPosition());
         }
         for (int token : frame.tokens()) {
             if (shape.tail() && (token < 0 || token >= shape.vocabulary())) {

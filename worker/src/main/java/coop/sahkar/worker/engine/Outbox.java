@@ -1,6 +1,5 @@
 package coop.sahkar.worker.engine;
 
-import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.worker.engine.StageMessage.Frame;
@@ -26,21 +25,7 @@ final class Outbox {
 
     /** A frame in F32 as it is to travel, so that it is kept in the bits that the peer sees. */
     Frame travelling(RouteStage to, Frame frame) {
-        HiddenCodec codec = links.codec(to);
-        if (codec == frame.codec()) {
-            return frame;
-        }
-        return new Frame(
-                frame.session(),
-                frame.epoch(),
-                frame.firstPosition(),
-                frame.tokens(),
-                frame.wantToken(),
-                codec,
-                coop.sahkar.proto.HiddenStates.encode(frame.hidden(), codec),
-                frame.computedMicros(),
-                frame.drafts(),
-                frame.cameTrue());
+        return frame.encodedFor(links.codec(to));
     }
 
     /** Whether messages to a peer wait because the network takes no more. */

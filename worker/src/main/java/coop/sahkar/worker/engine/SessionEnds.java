@@ -64,7 +64,11 @@ final class SessionEnds {
         end(session, null, restMillis);
         if (generation != null && generation.failed()) {
             for (int i = 2; i < stages.size(); i++) {
-                outbox.send(stages.get(i), new Close(session.id(), session.epoch()));
+                // A stage on this worker forwards the Close itself. Sending it from here would
+                // unregister that stage's session before its own Close arrives.
+                if (!stages.get(i - 1).workerId().equals(session.self().workerId())) {
+                    outbox.send(stages.get(i), new Close(session.id(), session.epoch()));
+                }
             }
         }
     }

@@ -362,11 +362,10 @@ final class StageCore {
             return;
         }
         session.touch(arrivedNanos);
-        int most = session.ticket().maxPositions();
-        String fault = HiddenStates.fault(frame, shape, most);
-        if (fault != null) {
+        Problem problem = HiddenStates.problem(frame, shape, session);
+        if (problem != null) {
             RouteStage sender = session.ticket().stages().get(session.index() - 1);
-            ends.fail(session, Problem.of(Problem.Kind.PROTOCOL, fault), sender.workerId(), null);
+            ends.fail(session, problem, sender.workerId(), null);
             return;
         }
         switch (SessionRules.onFrame(

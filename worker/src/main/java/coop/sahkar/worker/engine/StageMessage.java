@@ -1,6 +1,7 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -137,6 +138,38 @@ public sealed interface StageMessage {
         /** One past the last position that is no draft. */
         public int sureEnd() {
             return endPosition() - drafts;
+        }
+
+        /**
+         * This frame as a link with the given codec carries it. Values that F16 cannot represent
+         * keep the whole frame in F32.
+         */
+        public Frame encodedFor(HiddenCodec link) {
+            if (link == codec
+                    || (link == HiddenCodec.F16 && !HiddenStates.fitF16(hidden, tokens.length))) {
+                return this;
+            }
+            return new Frame(
+                    session,
+                    epoch,
+                    firstPosition,
+                    tokens,
+                    wantToken,
+                    link,
+                    HiddenStates.encode(hiddenAsF32(), link),
+                    computedMicros,
+                    drafts,
+                    cameTrue);
+        }
+
+        private ByteBuffer hiddenAsF32() {
+            if (codec == HiddenCodec.F32) {
+                return hidden;
+            }
+            int values = hidden.remaining() / codec.bytesPerValue();
+            ByteBuffer f32 = ByteBuffer.allocate(values * Float.BYTES);
+            HiddenStates.decode(hidden, codec, f32);
+            return f32;
         }
     }
 

@@ -441,7 +441,7 @@ final class StageSession {
     }
 
     /** Chooses the token at {@code position}, which follows what {@code row} holds. Tail only. */
-    int sample(int row, int position) {
+    int sample(int row, int position) throws StageException {
         return tokens.sample(row, position, sampling);
     }
 

@@ -1,5 +1,8 @@
 package coop.sahkar.worker.engine;
 
+import coop.sahkar.proto.Span;
+import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
 import java.util.Arrays;
 import java.util.List;
 import java.util.OptionalInt;
@@ -35,10 +38,15 @@ final class TailTokens {
         return Arrays.copyOf(tokens, count);
     }
 
-    /** Chooses the token at {@code position} by those before it. */
-    int sample(int row, int position, Sampling sampling) {
+    /**
+     * Chooses the token at {@code position} by those before it.
+     *
+     * @throws StageException if the logits are unusable, which is not the request's fault
+     */
+    int sample(int row, int position, Sampling sampling) throws StageException {
         OptionalInt forced = sampling.forced().at(position);
         if (forced.isPresent()) {
+            requireUsableLogits(row);
             return forced.getAsInt();
         }
         TokenSampler mine = sampler;
@@ -46,7 +54,27 @@ final class TailTokens {
             mine = stage.sampler(sampling);
             sampler = mine;
         }
-        return mine.sample(stage.logits(row), position, tokens);
+        try {
+            return mine.sample(stage.logits(row), position, tokens);
+        } catch (IllegalStateException e) {
+            requireUsableLogits(row); // only after a failure: the sampler scans them anyway
+            throw e;
+        }
+    }
+
+    /** Negative infinity is a valid logit, as long as some token has a finite one. */
+    private void requireUsableLogits(int row) throws StageException {
+        MemorySegment logits = stage.logits(row);
+        float max = Float.NEGATIVE_INFINITY;
+        for (int id = 0; id < stage.shape().vocabulary(); id++) {
+            max = Math.max(max, logits.getAtIndex(ValueLayout.JAVA_FLOAT, id)); // propagates NaN
+        }
+        if (!Float.isFinite(max)) {
+            Span span = stage.shape().span();
+            throw new StageException(
+                    "layers %d to %d produced NaN or infinite logits."
+                            .formatted(span.first(), span.end() - 1));
+        }
     }
 
     /** How likely the chosen token and others were, as far as the session asks for it. */

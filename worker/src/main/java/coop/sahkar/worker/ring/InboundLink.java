@@ -120,7 +120,7 @@ final class InboundLink implements SocketLink.Owner {
             throw new LinkViolation(versions.get());
         }
         requireOwn(id);
-        HiddenCodec chosen = choose(hello.getCodecsList());
+        HiddenCodec chosen = choose(hello);
         if (!service.enter(id, this)) {
             throw new LinkViolation(
                     Problem.Kind.OVERLOADED,
@@ -149,12 +149,17 @@ final class InboundLink implements SocketLink.Owner {
         }
     }
 
-    private static HiddenCodec choose(List<HiddenCodecMessage> offered) throws LinkViolation {
-        for (HiddenCodecMessage candidate : offered) {
-            Optional<HiddenCodec> known = Wire.fromWire(candidate);
-            if (known.isPresent()) {
-                return known.get();
-            }
+    /** An older sender has no fallback, so it gets F16 only if it offers nothing else. */
+    private static HiddenCodec choose(LinkHello hello) throws LinkViolation {
+        List<HiddenCodecMessage> offered = hello.getCodecsList();
+        if (hello.getF16WithF32Fallback()) {
+            return HiddenCodec.F16;
+        }
+        if (offered.contains(HiddenCodecMessage.HIDDEN_CODEC_F32)) {
+            return HiddenCodec.F32;
+        }
+        if (offered.contains(HiddenCodecMessage.HIDDEN_CODEC_F16)) {
+            return HiddenCodec.F16;
         }
         throw new LinkViolation("None of the codecs offered is known here; offer F32 or F16.");
     }

@@ -53,7 +53,7 @@ final class MessageAdapter {
 
     /**
      * @param sender the worker at the other end of the link
-     * @param codec what the link has agreed on
+     * @param codec what the link has agreed on; F32 frames are valid on any link
      */
     List<Delivery> read(RingMessage wire, String sender, HiddenCodec codec) throws LinkViolation {
         int block = wire.hasFirstBlock() ? wire.getFirstBlock() : SessionPlaces.ANY;
@@ -244,19 +244,20 @@ final class MessageAdapter {
     }
 
     private static StageMessage.Frame frame(
-            Frame wire, RingSession session, String sender, HiddenCodec codec)
+            Frame wire, RingSession session, String sender, HiddenCodec agreed)
             throws LinkViolation {
+        HiddenCodec codec = Wire.fromWire(wire.getCodec()).orElse(null);
+        if (codec == null || (codec != agreed && codec != HiddenCodec.F32)) {
+            throw new LinkViolation(
+                    "Worker %s sent a frame in codec %s on a link that agreed on %s."
+                            .formatted(sender, wire.getCodec(), agreed));
+        }
         int count = wire.getTokensCount();
         int expected;
         try {
             expected = HiddenStates.bytes(codec, count, session.shape.width());
         } catch (IllegalArgumentException e) {
             throw new LinkViolation("Worker " + sender + " sent a bad frame: " + e.getMessage());
-        }
-        if (Wire.fromWire(wire.getCodec()).orElse(null) != codec) {
-            throw new LinkViolation(
-                    "Worker %s sent a frame in codec %s on a link that agreed on %s."
-                            .formatted(sender, wire.getCodec(), codec));
         }
         if (wire.getHidden().size() != expected) {
             throw new LinkViolation(

@@ -2,7 +2,6 @@ package coop.sahkar.worker.ring;
 
 import com.google.protobuf.UnsafeByteOperations;
 import coop.sahkar.proto.HiddenCodec;
-import coop.sahkar.proto.HiddenStates;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.Wire;
@@ -23,7 +22,6 @@ import coop.sahkar.proto.v1.Token;
 import coop.sahkar.proto.v1.TokenChance;
 import coop.sahkar.proto.v1.Tokens;
 import coop.sahkar.worker.engine.StageMessage;
-import java.nio.ByteBuffer;
 
 /** Writes stage messages as the wire has them. Hidden states are wrapped, not copied. */
 final class MessagePublisher {
@@ -190,12 +188,12 @@ final class MessagePublisher {
     private static Frames frames(StageMessage.Frames frames, HiddenCodec codec) {
         Frames.Builder wire = Frames.newBuilder();
         for (StageMessage.Frame frame : frames.frames()) {
-            wire.addFrames(frame(frame, codec));
+            wire.addFrames(frame(frame.encodedFor(codec)));
         }
         return wire.build();
     }
 
-    private static Frame.Builder frame(StageMessage.Frame frame, HiddenCodec codec) {
+    private static Frame.Builder frame(StageMessage.Frame frame) {
         Frame.Builder wire =
                 Frame.newBuilder()
                         .setSessionHigh(frame.session().high())
@@ -203,10 +201,10 @@ final class MessagePublisher {
                         .setEpoch(frame.epoch())
                         .setFirstPosition(frame.firstPosition())
                         .setWantToken(frame.wantToken())
-                        .setCodec(Wire.toWire(codec))
+                        .setCodec(Wire.toWire(frame.codec()))
                         .setComputedMicros(frame.computedMicros())
                         .setDrafts(frame.drafts())
-                        .setHidden(UnsafeByteOperations.unsafeWrap(inCodec(frame, codec)));
+                        .setHidden(UnsafeByteOperations.unsafeWrap(frame.hidden()));
         for (int token : frame.tokens()) {
             wire.addTokens(token);
         }
@@ -214,23 +212,6 @@ final class MessagePublisher {
             wire.addCameTrue(token);
         }
         return wire;
-    }
-
-    private static ByteBuffer inCodec(StageMessage.Frame frame, HiddenCodec codec) {
-        if (frame.codec() == codec) {
-            return frame.hidden();
-        }
-        return HiddenStates.encode(inF32(frame), codec);
-    }
-
-    private static ByteBuffer inF32(StageMessage.Frame frame) {
-        if (frame.codec() == HiddenCodec.F32) {
-            return frame.hidden();
-        }
-        int values = frame.hidden().remaining() / frame.codec().bytesPerValue();
-        ByteBuffer f32 = ByteBuffer.allocate(values * Float.BYTES);
-        HiddenStates.decode(frame.hidden(), frame.codec(), f32);
-        return f32;
     }
 
     private static TokenChance chance(coop.sahkar.worker.engine.TokenChance chance) {

@@ -60,7 +60,7 @@ final class OutboundLink {
     private CompletableFuture<@Nullable Void> flushed = CompletableFuture.completedFuture(null);
     private State state = State.DIALLING;
     private HiddenCodec codec = HiddenCodec.F32;
-    private List<HiddenCodec> offered = List.of();
+    private boolean offersF16;
     private boolean welcomed;
     private boolean carriesKv;
     private @Nullable SocketLink socket;
@@ -103,6 +103,7 @@ final class OutboundLink {
     /**
      * Dials and says hello.
      *
+     * @param codecs the first is preferred; F32 is always offered
      * @param tls encrypts the link; null in the open
      */
     void dial(
@@ -116,7 +117,7 @@ final class OutboundLink {
             if (state != State.DIALLING) {
                 return;
             }
-            offered = codecs;
+            offersF16 = codecs.getFirst() == HiddenCodec.F16;
         }
         link.own(new Connection());
         loop.dial(
@@ -143,7 +144,8 @@ final class OutboundLink {
                 return;
             }
             socket = link;
-            offered.forEach(offer -> hello.addCodecs(Wire.toWire(offer)));
+            // An older receiver rejects fallback frames, so F32 is all that it is offered.
+            hello.addCodecs(Wire.toWire(HiddenCodec.F32)).setF16WithF32Fallback(offersF16);
         }
         link.sendPreface();
         link.send(RingMessage.newBuilder().setHello(hello).build());
@@ -297,7 +299,7 @@ final class OutboundLink {
             fail(versions.get().message());
         } else if (!welcome.getWorkerId().equals(peer.workerId())) {
             fail("another worker answers there: " + shortened(welcome.getWorkerId()));
-        } else if (chosen.isEmpty() || !offered.contains(chosen.get())) {
+        } else if (chosen.isEmpty() || (chosen.get() == HiddenCodec.F16 && !offersF16)) {
             fail("it chose a codec that was not offered");
         } else {
             synchronized (this) {

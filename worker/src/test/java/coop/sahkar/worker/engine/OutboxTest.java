@@ -29,8 +29,12 @@ class OutboxTest {
     }
 
     private static Frame frame() {
+        return frame(-2);
+    }
+
+    private static Frame frame(float second) {
         ByteBuffer hidden = ByteBuffer.allocate(2 * Float.BYTES).order(ByteOrder.LITTLE_ENDIAN);
-        hidden.putFloat(THIRD).putFloat(-2).flip();
+        hidden.putFloat(THIRD).putFloat(second).flip();
         return new Frame(
                 new SessionId(0, 1), 1, 5, new int[] {9, 8}, true, HiddenCodec.F32, hidden);
     }
@@ -52,5 +56,11 @@ class OutboxTest {
     void onAnExactLinkItStaysAsItIs() {
         Frame exact = frame();
         assertThat(outbox(HiddenCodec.F32).travelling(NEXT, exact)).isSameAs(exact);
+    }
+
+    @Test
+    void aFrameOutsideF16IsLoggedAndSentAsF32() {
+        Frame large = frame(98_407);
+        assertThat(outbox(HiddenCodec.F16).travelling(NEXT, large)).isSameAs(large);
     }
 }

@@ -2,6 +2,7 @@ package coop.sahkar.worker.engine;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -176,6 +177,7 @@ class RingFaultTest {
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.INTERNAL);
         assertThat(problem().message()).contains("w1").contains("no slot");
+        assertThat(problem()).matches(ComputeFaults::matches);
         assertThat(sink.culprit).isEqualTo("w1");
         RecordingSink other = new RecordingSink();
         ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
@@ -264,7 +266,10 @@ class RingFaultTest {
         ring.worker("w1").core.accept(new Frames(List.of(bad)), 1);
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.PROTOCOL);
-        assertThat(problem().message()).contains("no numbers");
+        assertThat(problem()).matches(ComputeFaults::matches);
+        assertThat(problem().message())
+                .startsWith("Worker w0 produced NaN or infinite hidden states in layers 0 to ");
+        assertThat(problem().message().contains("--codec F32")).isEqualTo(codec == HiddenCodec.F16);
         assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
     }
 
@@ -277,6 +282,7 @@ class RingFaultTest {
         ring.settle();
         assertThat(problem().kind()).isEqualTo(Problem.Kind.INTERNAL);
         assertThat(problem().message()).contains("w2").contains("nothing to choose from");
+        assertThat(ComputeFaults.matches(problem())).as("the request's own fault").isFalse();
         assertThat(other.tokens).isEqualTo(Routes.expected(PROMPT, SEED, MOST));
         GenerationRingTest.assertAllFree(ring);
     }

@@ -1,0 +1,90 @@
+package coop.sahkar.coordinator.audit;
+
+import coop.sahkar.proto.time.Time;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The models for which a request failed on every route, for {@code status} and {@code doctor}. An
+ * entry never blocks requests, and any completed response clears it. The coordinator also probes
+ * these models with a prompt of its own, so that an entry caused by one client's input does not
+ * stay in an idle pool.
+ *
+ * <p>Soft state of one coordinator, with at most one entry per published model. Thread-safe.
+ */
+public final class ModelFaults implements AutoCloseable {
+    /** The pause between two probes of a failing model. */
+    public static final int PROBE_INTERVAL_SECONDS = 30;
+
+    private static final Logger LOG = LoggerFactory.getLogger(ModelFaults.class);
+    private static final String PROBE_PROMPT = "Once upon a time";
+    private static final int PROBE_TOKENS = 4;
+
+    private final Map<String, String> causes = new ConcurrentHashMap<>();
+    private final Predicate<String> published;
+    private final ScheduledExecutorService thread;
+
+    /**
+     * @param published whether the model with this id is still published
+     */
+    public ModelFaults(Predicate<String> published, Time time) {
+        this.published = published;
+        this.thread = time.newScheduler("sahkar-model-probe");
+    }
+
+    /** Starts probing failing models through {@code asker}. */
+    public void start(Asker asker) {
+        var _ =
+                thread.scheduleWithFixedDelay(
+                        () -> probe(asker),
+                        PROBE_INTERVAL_SECONDS,
+                        PROBE_INTERVAL_SECONDS,
+                        TimeUnit.SECONDS);
+    }
+
+    /** Records that a request for the model failed on every route. */
+    public void record(String modelId, String cause) {
+        if (causes.put(modelId, cause) == null) {
+            LOG.warn("{} failed on every route: {}", modelId, cause);
+        }
+    }
+
+    /** Records that the model completed a response. */
+    public void clear(String modelId) {
+        if (causes.remove(modelId) != null) {
+            LOG.info("{} responds again", modelId);
+        }
+    }
+
+    /** Why the model fails; empty if it does not. */
+    public String cause(String modelId) {
+        return causes.getOrDefault(modelId, "");
+    }
+
+    private void probe(Asker asker) {
+        try {
+            causes.keySet().removeIf(published.negate());
+            for (String modelId : causes.keySet()) {
+                Question probe = new Question(modelId, PROBE_PROMPT, false, PROBE_TOKENS, 0);
+                if (asker.ask(probe, List.of(), List.of()) instanceof Reply.Answer) {
+                    clear(modelId);
+                }
+            }
+        } catch (InterruptedException closing) {
+            Thread.currentThread().interrupt();
+        } catch (RuntimeException bug) {
+            LOG.error("a model probe failed; the next one runs as scheduled", bug);
+        }
+    }
+
+    @Override
+    public void close() {
+        thread.shutdownNow();
+    }
+}
