@@ -88,7 +88,7 @@ final class InProcessPool extends Pool {
 
     /** Like {@link #serve(int)}, with the given codecs for hidden states. */
     void serve(int stages, List<HiddenCodec> codecs) throws Exception {
-        addWorkers(stages, codecs);
+        startWorkers(stages, codecs);
         publish(Distribution.bundledModel(), stages);
         for (Member member : members) {
             await("the model to be ready at " + member.coordinator().id())
@@ -101,8 +101,8 @@ final class InProcessPool extends Pool {
         }
     }
 
-    /** Starts the pool's workers, and waits until they have joined. */
-    void addWorkers(int count, List<HiddenCodec> codecs) throws WorkerException {
+    /** Starts the pool's workers, and waits until they are present. */
+    void startWorkers(int count, List<HiddenCodec> codecs) throws WorkerException {
         for (int i = 1; i <= count; i++) {
             workers.add(startWorker("worker-" + i, codecs));
         }

@@ -36,7 +36,7 @@ class ModelOutputIT extends WithPool {
 
     @Override
     void populate(InProcessPool empty) throws Exception {
-        empty.addWorkers(WORKERS, RingOptions.REMOTE_CODECS);
+        empty.startWorkers(WORKERS, RingOptions.REMOTE_CODECS);
         empty.run("policy", "set", "pool.withdrawal_notice_seconds=0");
     }
 
