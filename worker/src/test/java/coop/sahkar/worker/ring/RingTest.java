@@ -73,6 +73,7 @@ final class RingTest {
             head.send(middle, new StageMessage.Close(id, 1));
             await().until(() -> middle.ring.directory().sessionCount() == 0);
             assertThat(head.ring.directory().sessionCount()).isZero();
+            await().until(() -> middle.inbox.messages.size() == 4);
             assertThat(middle.inbox.messages).endsWith(new StageMessage.Close(id, 1));
         }
     }
