@@ -2,10 +2,10 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.proto.SpokenTime;
+import coop.sahkar.worker.agent.DetachCause;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -27,13 +27,6 @@ final class MissedCoordinators {
     private static final class Missed {
         final Seldom causes = new Seldom();
         boolean looking;
-
-        /** Whether it was found to be there and to speak encrypted at the last look. */
-        boolean there;
-
-        /** Whether the next try in vain is to be looked into, whatever it comes to. */
-        boolean doubted;
-
         String told = "";
     }
 
@@ -66,52 +59,47 @@ final class MissedCoordinators {
      * The worker has tried it in vain.
      *
      * @param why in a sentence
-     * @param refused whether the coordinator itself said so
      */
-    synchronized void missed(String coordinator, String why, boolean refused) {
+    synchronized void missed(String coordinator, String why, DetachCause detach) {
         Missed missed = all.computeIfAbsent(coordinator, _ -> new Missed());
         if (missed.looking) {
             return;
         }
         missed.causes
                 .say(why, clockMillis.getAsLong())
-                .or(() -> missed.doubted ? Optional.of(Duration.ZERO) : Optional.empty())
                 .ifPresent(lasts -> {
                     missed.looking = true;
-                    missed.doubted = false;
-                    elsewhere.execute(() -> lookInto(coordinator, missed, why, refused, lasts));
+                    elsewhere.execute(() -> lookInto(coordinator, missed, why, detach, lasts));
                 });
     }
 
     private void lookInto(
-            String coordinator, Missed missed, String why, boolean refused, Duration lasts) {
+            String coordinator, Missed missed, String why, DetachCause detach, Duration lasts) {
         CoordinatorAddress at = CoordinatorAddress.parse(coordinator);
-        if (refused) {
+        if (detach == DetachCause.REFUSED) {
             String cause =
                     "The coordinator at %s does not let this worker in: %s."
                             .formatted(at, why.replaceFirst("\\.$", ""));
             tell(coordinator, missed, cause, lasts);
             return;
         }
-        WhoAnswers who = look.apply(at);
-        if (!doubts(missed, encrypted && who == WhoAnswers.ENCRYPTED)) {
-            tell(coordinator, missed, cause(at, who, why), lasts);
-        }
+        String cause =
+                detach == DetachCause.CERTIFICATE_REJECTED
+                        ? Unanswered.certificateRejected(at)
+                        : cause(at, look.apply(at), why);
+        tell(coordinator, missed, cause, lasts);
     }
 
-    /** One that is there may have come only after the try: certificates are blamed at the next. */
-    private synchronized boolean doubts(Missed missed, boolean there) {
-        missed.doubted = there && !missed.there;
-        missed.there = there;
-        missed.looking = !missed.doubted;
-        return missed.doubted;
+    private static String notAdmittedYet(CoordinatorAddress at, String why) {
+        return "The coordinator at %s answers, but has not let this worker in yet (%s)."
+                .formatted(at, why);
     }
 
     private String cause(CoordinatorAddress at, WhoAnswers who, String why) {
         return switch (who) {
             case ENCRYPTED ->
                     encrypted
-                            ? Unanswered.sentence(at, who, true, "")
+                            ? notAdmittedYet(at, why)
                             : "The coordinator at %s speaks encrypted only: join its co-operative with --join TOKEN, which 'sahkar identity token --role worker' makes on its machine."
                                     .formatted(at);
             case OPEN, OPEN_WITHOUT_MAJORITY -> {
@@ -120,8 +108,7 @@ final class MissedCoordinators {
                             .formatted(at);
                 }
                 yield who == WhoAnswers.OPEN
-                        ? "The coordinator at %s answers, but has not let this worker in yet (%s)."
-                                .formatted(at, why)
+                        ? notAdmittedYet(at, why)
                         : Unanswered.sentence(at, who, false, "");
             }
             case NO_SUCH_MACHINE, NOTHING_LISTENS, SILENCE, STRANGER ->

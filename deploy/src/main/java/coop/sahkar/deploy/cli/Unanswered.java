@@ -1,6 +1,7 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
 import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
@@ -26,17 +27,26 @@ final class Unanswered {
             List<CoordinatorAddress> coordinators,
             Transport transport,
             @Nullable StatusRuntimeException last) {
-        boolean encrypted = !transport.equals(Transport.OPEN);
         String said = last == null ? "" : said(last.getStatus());
         String sentences =
                 coordinators.stream()
-                        .map(at -> sentence(at, WhoAnswers.at(at), encrypted, said))
+                        .map(at -> diagnose(at, transport, said))
                         .collect(Collectors.joining(" "));
         CommandFailure failure = new CommandFailure(ExitCode.UNREACHABLE, sentences);
         if (last != null) {
             failure.addSuppressed(last);
         }
         return failure;
+    }
+
+    private static String diagnose(CoordinatorAddress at, Transport transport, String said) {
+        boolean encrypted = !transport.equals(Transport.OPEN);
+        WhoAnswers who = WhoAnswers.at(at);
+        return encrypted
+                        && who == WhoAnswers.ENCRYPTED
+                        && CertificateProbe.isRejected(at, transport, Time.system())
+                ? certificateRejected(at)
+                : sentence(at, who, encrypted, said);
     }
 
     /** What a coordinator itself said; empty if the connection failed. */
@@ -60,7 +70,7 @@ final class Unanswered {
             case STRANGER ->
                     "No coordinator answers at %s: something else listens there; check --coordinator."
                             .formatted(at);
-            case ENCRYPTED -> encrypted ? refuses(at, itsWords) : speaksEncrypted(at);
+            case ENCRYPTED -> encrypted ? notReady(at, itsWords) : speaksEncrypted(at);
             case OPEN, OPEN_WITHOUT_MAJORITY ->
                     encrypted
                             ? "The coordinator at %s speaks unencrypted, and a certificate is used here: leave out --ca, or name with --data a folder of this machine that belongs to its pool."
@@ -74,9 +84,14 @@ final class Unanswered {
                 .formatted(at);
     }
 
-    private static String refuses(CoordinatorAddress at, String itsWords) {
+    static String certificateRejected(CoordinatorAddress at) {
+        return "The coordinator at %s and this machine refuse each other's certificates: it belongs to another co-operative than the certificate that is used here, or one of them was revoked or has expired; 'sahkar identity list' on its machine tells."
+                .formatted(at);
+    }
+
+    private static String notReady(CoordinatorAddress at, String itsWords) {
         return itsWords.isEmpty()
-                ? "The coordinator at %s and this machine refuse each other's certificates: it belongs to another co-operative than the certificate that is used here, or one of them was revoked or has expired; 'sahkar identity list' on its machine tells."
+                ? "The coordinator at %s is running but not ready; try again, or see with 'sahkar coordinator status' whether it reaches a majority."
                         .formatted(at)
                 : answers(at, itsWords);
     }

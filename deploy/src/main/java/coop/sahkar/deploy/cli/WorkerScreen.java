@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.deploy.terminal.Amounts;
 import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.worker.agent.DetachCause;
 import coop.sahkar.worker.agent.ShardPhase;
 import coop.sahkar.worker.agent.ShardStatus;
 import coop.sahkar.worker.agent.WorkerListener;
@@ -89,8 +90,8 @@ final class WorkerScreen implements WorkerListener {
     }
 
     @Override
-    public void detached(String coordinator, String why, boolean refused) {
-        missed.missed(coordinator, why, refused);
+    public void detached(String coordinator, String why, DetachCause cause) {
+        missed.missed(coordinator, why, cause);
     }
 
     /** What is tried again and again, and comes to the same. */

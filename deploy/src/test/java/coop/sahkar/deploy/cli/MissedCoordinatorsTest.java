@@ -2,6 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import coop.sahkar.worker.agent.DetachCause;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -43,28 +44,31 @@ class MissedCoordinatorsTest {
     })
     void eachCauseComesWithWhatHelps(WhoAnswers who, boolean encrypted, String remedy) {
         found = who;
-        missed(encrypted).missed(AT, REFUSED, false);
+        missed(encrypted).missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).singleElement().asString().contains(AT, remedy);
     }
 
     @Test
-    void certificatesAreBlamedOnlyForATryAtOneThatWasThere() {
+    void certificatesAreBlamedOnlyWhenOneWasRejected() {
         found = WhoAnswers.ENCRYPTED;
         MissedCoordinators missed = missed(true);
-        missed.missed(AT, REFUSED, false);
-        look();
-        assertThat(lines).as("it may just have started").isEmpty();
-        for (int i = 0; i < 3; i++) {
-            missed.missed(AT, REFUSED, false);
+        for (String why : List.of(REFUSED, REFUSED, "it has not answered", "no leader")) {
+            missed.missed(AT, why, DetachCause.CONNECTION_LOST);
             look();
         }
-        assertThat(lines).singleElement().asString().contains(AT, "sahkar identity list");
+        assertThat(lines)
+                .as("a restarting coordinator")
+                .isNotEmpty()
+                .noneMatch(line -> line.contains("certificate"));
+        missed.missed(AT, "certificate_unknown", DetachCause.CERTIFICATE_REJECTED);
+        look();
+        assertThat(lines.getLast()).contains(AT, "sahkar identity list");
     }
 
     @Test
     void whatACoordinatorSaysIsToldInItsWords() {
-        missed(false).missed(AT, "its answers are garbled", true);
+        missed(false).missed(AT, "its answers are garbled", DetachCause.REFUSED);
         look();
         assertThat(lines).singleElement().asString().contains(AT, "its answers are garbled");
     }
@@ -74,7 +78,7 @@ class MissedCoordinatorsTest {
         MissedCoordinators missed = missed(false);
         long end = Duration.ofMinutes(11).toMillis();
         for (now = 0; now < end; now += 4_000) {
-            missed.missed(AT, REFUSED, false);
+            missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
             look();
         }
         assertThat(lines).hasSize(2);
@@ -84,13 +88,13 @@ class MissedCoordinatorsTest {
     @Test
     void anotherCauseIsToldAtOnceAndTheSameUnderAnotherNameIsNot() {
         MissedCoordinators missed = missed(false);
-        missed.missed(AT, REFUSED, false);
+        missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
         look();
-        missed.missed(AT, "it has not answered", false);
+        missed.missed(AT, "it has not answered", DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).hasSize(1);
         found = WhoAnswers.SILENCE;
-        missed.missed(AT, "No route to host", false);
+        missed.missed(AT, "No route to host", DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).hasSize(2);
     }
@@ -98,11 +102,11 @@ class MissedCoordinatorsTest {
     @Test
     void oneThatIsBackBeforeItWasLookedForIsNotWorthALine() {
         MissedCoordinators missed = missed(false);
-        missed.missed(AT, REFUSED, false);
+        missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
         missed.found(AT);
         look();
         assertThat(lines).isEmpty();
-        missed.missed(AT, REFUSED, false);
+        missed.missed(AT, REFUSED, DetachCause.CONNECTION_LOST);
         look();
         assertThat(lines).as("lost again").hasSize(1);
     }

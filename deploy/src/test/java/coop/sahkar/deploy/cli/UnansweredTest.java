@@ -25,7 +25,7 @@ class UnansweredTest {
         "SILENCE, true, '', firewall",
         "STRANGER, true, '', something else listens",
         "ENCRYPTED, false, '', speaks encrypted only",
-        "ENCRYPTED, true, '', refuse each other's certificates",
+        "ENCRYPTED, true, '', running but not ready",
         "ENCRYPTED, true, no leader, 'answers, but cannot do this now: no leader.'",
         "OPEN, true, '', speaks unencrypted",
         "OPEN, false, '', try again",

@@ -47,7 +47,6 @@ interface ControlEvents {
      * A coordinator is not reached, or does not let the worker in.
      *
      * @param why in a sentence
-     * @param refused whether it is the coordinator's own
      */
-    void detached(String coordinator, String why, boolean refused);
+    void detached(String coordinator, String why, DetachCause cause);
 }

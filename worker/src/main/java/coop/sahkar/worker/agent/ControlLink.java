@@ -7,6 +7,7 @@ import coop.sahkar.proto.SpokenStatus;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.PeerRule;
+import coop.sahkar.proto.tls.TlsFailures;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.CoordinatorMessage;
 import coop.sahkar.proto.v1.PeerLatencies;
@@ -176,7 +177,7 @@ final class ControlLink {
         fresh.open();
     }
 
-    private void lost(Attachment which, String why, boolean refused, Backoff wait) {
+    private void lost(Attachment which, String why, DetachCause cause, Backoff wait) {
         if (which != attachment || closed) {
             return;
         }
@@ -186,7 +187,7 @@ final class ControlLink {
         if (reasons.size() < MOST_REASONS && reasons.add(why)) {
             LOG.info("{}: {}; trying again", coordinator, why);
         }
-        events.detached(coordinator, why, refused);
+        events.detached(coordinator, why, cause);
         long millis = wait.millis(failures, random);
         retry = thread.schedule(this::attach, millis, TimeUnit.MILLISECONDS);
     }
@@ -228,17 +229,21 @@ final class ControlLink {
         @Override
         public void onError(Throwable failure) {
             String why = SpokenStatus.of(Status.fromThrowable(failure));
-            end("the coordinator is not reached (" + why + ")");
+            end(
+                    "the coordinator is not reached (" + why + ")",
+                    TlsFailures.isCertificateRejection(failure)
+                            ? DetachCause.CERTIFICATE_REJECTED
+                            : DetachCause.CONNECTION_LOST);
         }
 
         @Override
         public void onCompleted() {
-            end("the coordinator ended the connection");
+            end("the coordinator ended the connection", DetachCause.CONNECTION_LOST);
         }
 
-        private void end(String why) {
+        private void end(String why, DetachCause cause) {
             if (!thread.isShutdown()) {
-                thread.execute(() -> lost(this, why, false, pace.lost()));
+                thread.execute(() -> lost(this, why, cause, pace.lost()));
             }
         }
 
@@ -316,12 +321,12 @@ final class ControlLink {
             String why = problem.message();
             String sentence = why.substring(0, Math.min(why.length(), Limits.MAX_ERROR_CHARS));
             finish();
-            lost(this, sentence, true, pace.after(problem.kind()));
+            lost(this, sentence, DetachCause.REFUSED, pace.after(problem.kind()));
         }
 
         private void abandon(String why) {
             finish();
-            lost(this, why, false, pace.lost());
+            lost(this, why, DetachCause.CONNECTION_LOST, pace.lost());
         }
 
         void leave(String reason) {

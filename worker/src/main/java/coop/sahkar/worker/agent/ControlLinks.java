@@ -222,12 +222,12 @@ final class ControlLinks implements AutoCloseable {
         }
 
         @Override
-        public void detached(String coordinator, String why, boolean refused) {
+        public void detached(String coordinator, String why, DetachCause cause) {
             attached.remove(coordinator);
             named.remove(coordinator);
             redialOthersOf(coordinator);
             order();
-            events.detached(coordinator, why, refused);
+            events.detached(coordinator, why, cause);
         }
     }
 

@@ -33,9 +33,8 @@ public interface WorkerListener {
      * A coordinator is not reached, or does not let it in; it goes on trying.
      *
      * @param why in a sentence
-     * @param refused whether it is the coordinator's own
      */
-    default void detached(String coordinator, String why, boolean refused) {}
+    default void detached(String coordinator, String why, DetachCause cause) {}
 
     /** What it holds has changed. Progress of fetches is read from {@link WorkerNode#shards}. */
     default void shards(List<ShardStatus> shards) {}

@@ -393,8 +393,8 @@ public final class WorkerNode implements AutoCloseable {
         }
 
         @Override
-        public void detached(String coordinator, String why, boolean refused) {
-            listener.detached(coordinator, why, refused);
+        public void detached(String coordinator, String why, DetachCause cause) {
+            listener.detached(coordinator, why, cause);
         }
     }
 

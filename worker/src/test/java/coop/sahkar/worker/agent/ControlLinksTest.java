@@ -127,7 +127,7 @@ class ControlLinksTest {
         }
 
         @Override
-        public void detached(String coordinator, String why, boolean refused) {
+        public void detached(String coordinator, String why, DetachCause cause) {
             detached.add(why);
         }
     }
