@@ -15,7 +15,7 @@ import java.net.InetSocketAddress;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
-/** The one network thread of a worker: its links, and whatever else comes in at its port. */
+/** The network threads of a worker: one accepts connections, one serves all links. */
 final class RingLoop implements AutoCloseable {
     private final EventLoopGroup group = singleThread("ring-network");
 
@@ -95,7 +95,9 @@ final class RingLoop implements AutoCloseable {
      */
     @Override
     public void close() {
-        var _ = acceptor.shutdownGracefully(0, 0, TimeUnit.SECONDS).awaitUninterruptibly();
+        var _ =
+                acceptor.shutdownGracefully(0, 0, TimeUnit.SECONDS)
+                        .awaitUninterruptibly(RingOptions.CLOSE_MILLIS);
         var _ = group.shutdownGracefully();
     }
 }
