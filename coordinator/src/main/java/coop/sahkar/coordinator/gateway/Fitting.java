@@ -54,8 +54,13 @@ final class Fitting {
                         && RequestRules.promptBound(generate) + MAX_TEMPLATE_TOKENS < context)) {
             return completedFuture(request);
         }
-        return heads.awaitRoute(generate.getModel(), caller.account())
-                .thenCompose(route -> new Search(route, request, context).run())
+        // In a full pool, one that fits by its bytes waits later, where its stream gets
+        // keep-alives.
+        CompletableFuture<RouteAnswer> routed =
+                RequestRules.promptBound(generate) < context
+                        ? completedFuture(heads.draw(generate.getModel()))
+                        : heads.awaitRoute(generate.getModel(), caller.account());
+        return routed.thenCompose(route -> new Search(route, request, context).run())
                 .exceptionally(thrown -> {
                     Problem problem = RefusedRequest.of(thrown);
                     if (RequestRules.likelyPrompt(generate) < context) {

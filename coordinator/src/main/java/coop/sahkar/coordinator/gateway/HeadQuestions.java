@@ -81,7 +81,8 @@ final class HeadQuestions {
         });
     }
 
-    private RouteAnswer draw(String model) {
+    /** A route for any number of questions, or why there is none right now. */
+    RouteAnswer draw(String model) {
         RouteAnswer route = runner.routes().draw(RouteWish.fresh(modelId(model), 1));
         release(route);
         return route;
