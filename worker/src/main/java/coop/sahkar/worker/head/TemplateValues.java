@@ -48,6 +48,7 @@ final class TemplateValues {
         Map<String, String> ids = new HashMap<>();
         Map<String, String> names = new HashMap<>();
         List<Map<String, Object>> messages = new ArrayList<>(turns.size());
+        int callCount = 0;
         for (ChatTurn turn : turns) {
             Map<String, Object> message = new LinkedHashMap<>();
             message.put("role", turn.role());
@@ -68,8 +69,9 @@ final class TemplateValues {
                     ids.put(
                             call.id(),
                             how == Calls.NAMED
-                                    ? "functions.%s:%d".formatted(call.name(), ids.size())
-                                    : "call%05d".formatted(ids.size()));
+                                    ? "functions.%s:%d".formatted(call.name(), callCount)
+                                    : "call%05d".formatted(callCount));
+                    callCount++;
                     names.put(call.id(), call.name());
                     calls.add(call(call, ids.get(call.id()), how));
                 }
