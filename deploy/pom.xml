@@ -208,7 +208,7 @@
                                     <fileset dir="${project.build.directory}/sahkar" excludes="aot/**"
                                              defaultexcludes="false" erroronmissingdir="false"/>
                                 </delete>
-                                <java classname="coop.sahkar.deploy.packaging.YoungerClasses" fork="true" failonerror="true"
+                                <java classname="coop.sahkar.deploy.packaging.ClassVersionUpgrader" fork="true" failonerror="true"
                                       jvm="${java.home}/bin/java" classpath="${project.build.outputDirectory}">
                                     <arg value="${info.picocli:picocli:jar}"/>
                                     <arg value="${project.build.directory}/younger"/>

@@ -36,7 +36,7 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
                             "this answer has a subscriber already; ask again for another"));
             return;
         }
-        Reading reading = new Reading(subscriber, start.get());
+        StreamSubscription reading = new StreamSubscription(subscriber, start.get());
         subscriber.onSubscribe(reading);
         AnswerThreads.thread("sahkar-answer", reading::run).start();
     }
@@ -51,14 +51,14 @@ public final class AnswerPublisher implements Flow.Publisher<TextPiece> {
             };
 
     /** The thread that pulls while there is demand. */
-    private final class Reading implements Flow.Subscription {
+    private final class StreamSubscription implements Flow.Subscription {
         private final Flow.Subscriber<? super TextPiece> subscriber;
         private final TokenStream stream;
         private final Semaphore demand = new Semaphore(0);
         private volatile boolean cancelled;
         private volatile @Nullable IllegalArgumentException wrong;
 
-        Reading(Flow.Subscriber<? super TextPiece> subscriber, TokenStream stream) {
+        StreamSubscription(Flow.Subscriber<? super TextPiece> subscriber, TokenStream stream) {
             this.subscriber = subscriber;
             this.stream = stream;
         }

@@ -36,7 +36,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     /** Ends a backoff when the stream is cancelled. */
     private final TimedQueue<Boolean> wakeUp;
 
-    private final AnswerSoFar soFar = new AnswerSoFar();
+    private final CompletionAccumulator soFar = new CompletionAccumulator();
     private volatile boolean cancelled;
     private Course course = Course.NEW;
     private volatile @Nullable Attempt attempt;
@@ -161,7 +161,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
         } else if (step instanceof Step.Wait rest) {
             pause(Duration.ofMillis(rest.millis()));
         } else {
-            throw fail(GivingUp.failure(need, course, ((Step.GiveUp) step).skipped()));
+            throw fail(FailureSummary.failure(need, course, ((Step.GiveUp) step).skipped()));
         }
     }
 
@@ -267,7 +267,7 @@ public final class TokenStream implements Iterator<TextPiece>, AutoCloseable {
     }
 
     private InferenceException fail(Failure why) {
-        InferenceException made = InferenceException.of(why, AnswerSoFar.tried(course));
+        InferenceException made = InferenceException.of(why, CompletionAccumulator.tried(course));
         failure = made;
         return made;
     }

@@ -16,7 +16,7 @@ public final class BackupLoop implements AutoCloseable {
     private static final int COMMAND_MINUTES = 60;
     private static final String VARIABLE = "SAHKAR_BACKUP";
 
-    private final Backups backups;
+    private final BackupStore backups;
     private final String command;
     private final Supplier<byte[]> content;
     private final Time time;
@@ -28,7 +28,7 @@ public final class BackupLoop implements AutoCloseable {
      *     empty for none
      * @param content what the coordinators share, as a file
      */
-    public BackupLoop(Backups backups, String command, Supplier<byte[]> content, Time time) {
+    public BackupLoop(BackupStore backups, String command, Supplier<byte[]> content, Time time) {
         this.backups = backups;
         this.command = command;
         this.content = content;

@@ -1,49 +1,49 @@
 package coop.sahkar.coordinator;
 
-import coop.sahkar.coordinator.accounts.Gate;
+import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.audit.AuditLoop;
 import coop.sahkar.coordinator.audit.ModelFaults;
+import coop.sahkar.coordinator.cluster.ClusterMonitor;
 import coop.sahkar.coordinator.cluster.ClusterService;
-import coop.sahkar.coordinator.cluster.ClusterWatch;
-import coop.sahkar.coordinator.cluster.Gateways;
-import coop.sahkar.coordinator.cluster.LeadWatch;
-import coop.sahkar.coordinator.control.KnownTickets;
-import coop.sahkar.coordinator.control.LimitsDesk;
+import coop.sahkar.coordinator.cluster.GatewayAddresses;
+import coop.sahkar.coordinator.cluster.LeaderTransferMonitor;
+import coop.sahkar.coordinator.control.LimitsManager;
 import coop.sahkar.coordinator.control.ModelsService;
-import coop.sahkar.coordinator.control.PoolLook;
 import coop.sahkar.coordinator.control.PoolService;
+import coop.sahkar.coordinator.control.PoolStatusView;
 import coop.sahkar.coordinator.control.RelayService;
 import coop.sahkar.coordinator.control.RoutesService;
 import coop.sahkar.coordinator.control.TicketSigner;
+import coop.sahkar.coordinator.control.TicketVerifier;
 import coop.sahkar.coordinator.control.VoteLoop;
 import coop.sahkar.coordinator.control.WithdrawalLoop;
-import coop.sahkar.coordinator.control.WorkerDoor;
+import coop.sahkar.coordinator.control.WorkerControlService;
 import coop.sahkar.coordinator.identity.CoordinatorIdentity;
-import coop.sahkar.coordinator.identity.MembersService;
-import coop.sahkar.coordinator.liveness.Attendance;
+import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
-import coop.sahkar.coordinator.liveness.SourceWatch;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.placement.PlacementLoop;
 import coop.sahkar.coordinator.raft.RaftMembers;
 import coop.sahkar.coordinator.raft.RaftNode;
 import coop.sahkar.coordinator.raft.RatisLog;
-import coop.sahkar.coordinator.relay.RelayDesk;
+import coop.sahkar.coordinator.relay.RelayManager;
 import coop.sahkar.coordinator.relay.RelayTokens;
-import coop.sahkar.coordinator.routing.PoolDesk;
-import coop.sahkar.coordinator.routing.PoolRepairs;
+import coop.sahkar.coordinator.routing.PoolRouteRepairer;
+import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
-import coop.sahkar.coordinator.routing.RepairDesk;
 import coop.sahkar.coordinator.routing.RepairLog;
-import coop.sahkar.coordinator.routing.Repairs;
-import coop.sahkar.coordinator.routing.RouteDesk;
-import coop.sahkar.coordinator.routing.TicketSeal;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.routing.TicketSealer;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolView;
-import coop.sahkar.coordinator.usage.UsageDesk;
+import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.PoolClock;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -78,32 +78,32 @@ public final class Coordinator implements AutoCloseable {
     private final DataDirectory directory;
     private final RatisLog log;
     private final PlacementLoop placement;
-    private final RouteDesk routes;
+    private final RouteSelector routes;
     private final RepairLog repairLog;
-    private final PoolRepairs repairs;
+    private final PoolRouteRepairer repairs;
     private final RoutesService repairing;
     private final AuditLoop audits;
     private final ModelFaults modelFaults;
-    private final PoolLook look;
-    private final WorkerDoor workers;
+    private final PoolStatusView look;
+    private final WorkerControlService workers;
     private final ModelsService models;
     private final WithdrawalLoop withdrawals;
     private final VoteLoop votes;
-    private final RelayDesk relay;
+    private final RelayManager relay;
     private final RelayService relayService;
     private final CoordinatorIdentity identity;
-    private final MembersService members;
-    private final LimitsDesk limits;
-    private final Gate gate;
-    private final Books books;
+    private final MembershipService members;
+    private final LimitsManager limits;
+    private final AccessControl gate;
+    private final LedgerComponents books;
     private final ClusterService cluster;
-    private final ClusterWatch watch;
+    private final ClusterMonitor watch;
     private final String ticketKeyId;
-    private final KnownTickets tickets;
-    private final TicketSeal seal;
-    private final Attendance attendance;
-    private final Gateways gateways;
-    private final LeadWatch lead;
+    private final TicketVerifier tickets;
+    private final TicketSealer seal;
+    private final Liveness attendance;
+    private final GatewayAddresses gateways;
+    private final LeaderTransferMonitor lead;
 
     /** Whether a coordinator runs with a data directory already. */
     public static boolean runsIn(Path dataDirectory) {
@@ -123,20 +123,20 @@ public final class Coordinator implements AutoCloseable {
         PoolClock clock = PoolClock.from(time);
         LongSupplier unixMillis = clock::earliestUnixMillis;
         LeaseTable leases = new LeaseTable(time.monotonicMillis(), time.timeoutFactor());
-        this.attendance = new Attendance(log, leases, time::monotonicMillis);
+        this.attendance = new Liveness(log, leases, time::monotonicMillis);
         LatencyTable latencies = new LatencyTable();
         RecentLosses losses = new RecentLosses();
         this.id = options.id();
         this.directory = directory;
         this.identity = identity;
         this.log = log;
-        this.placement = new PlacementLoop(log, attendance, new SourceWatch(log, time), time);
+        this.placement = new PlacementLoop(log, attendance, new SourceMonitor(log, time), time);
         this.routes =
                 desk(log, attendance, latencies, losses, placement::reason, signer, random, clock);
-        RelayTokens tokens = new RelayTokens(Secret.draw(random));
+        RelayTokens tokens = new RelayTokens(HmacSecret.draw(random));
         this.relay = relay(options, leases, log, time);
         this.relayService = new RelayService(relay, tokens, attendance, log, unixMillis);
-        this.tickets = new KnownTickets(log, unixMillis);
+        this.tickets = new TicketVerifier(log, unixMillis);
         this.seal = signer;
         this.repairLog = new RepairLog(time::monotonicMillis);
         this.repairs = repairs(log, latencies, losses, signer, clock);
@@ -144,10 +144,10 @@ public final class Coordinator implements AutoCloseable {
         this.audits = new AuditLoop(log, attendance, unixMillis, time);
         this.modelFaults = new ModelFaults(model -> log.state().models().containsKey(model), time);
         this.look = look(log, attendance, latencies, repairLog, placement::reason, relay);
-        this.gateways = new Gateways(id, options.advertised(), log);
-        this.members = new MembersService(identity, log, gateways, unixMillis, random, time);
+        this.gateways = new GatewayAddresses(id, options.advertised(), log);
+        this.members = new MembershipService(identity, log, gateways, unixMillis, random, time);
         this.workers =
-                new WorkerDoor(
+                new WorkerControlService(
                         id,
                         gateways,
                         log,
@@ -162,29 +162,30 @@ public final class Coordinator implements AutoCloseable {
         this.withdrawals = new WithdrawalLoop(log, attendance, unixMillis, time);
         this.votes = new VoteLoop(log, unixMillis, time);
         this.cluster = new ClusterService(id, log, leases::attached);
-        this.lead = new LeadWatch(id, log, identity.transport(), leases::attached, time);
+        this.lead =
+                new LeaderTransferMonitor(id, log, identity.transport(), leases::attached, time);
         this.ticketKeyId = signer.publicKey().keyId();
         this.watch =
-                new ClusterWatch(
+                new ClusterMonitor(
                         id,
                         log,
-                        alone -> StartSteps.remember(directory.path(), raft(log), alone),
+                        alone -> StartupSteps.remember(directory.path(), raft(log), alone),
                         time);
         this.limits = limits(log, signer, identity.transport(), gateways, unixMillis, time);
         this.gate = limits.gate(hostKeyHash, random);
-        this.books = Books.of(id, log, random.nextLong(), unixMillis, time);
+        this.books = LedgerComponents.of(id, log, random.nextLong(), unixMillis, time);
     }
 
-    private static PoolDesk desk(
+    private static PoolRouteSelector desk(
             RatisLog log,
-            Attendance workersHere,
+            Liveness workersHere,
             LatencyTable latencies,
             RecentLosses losses,
             Function<String, String> shortfalls,
             TicketSigner signer,
             SecureRandom random,
             PoolClock clock) {
-        return new PoolDesk(
+        return new PoolRouteSelector(
                 log,
                 workersHere,
                 latencies,
@@ -195,13 +196,13 @@ public final class Coordinator implements AutoCloseable {
                 clock);
     }
 
-    private PoolRepairs repairs(
+    private PoolRouteRepairer repairs(
             PoolView pool,
             LatencyTable latencies,
             RecentLosses losses,
             TicketSigner signer,
             PoolClock clock) {
-        return new PoolRepairs(
+        return new PoolRouteRepairer(
                 pool,
                 attendance,
                 latencies,
@@ -211,14 +212,14 @@ public final class Coordinator implements AutoCloseable {
                 clock::latestUnixMillis);
     }
 
-    private PoolLook look(
+    private PoolStatusView look(
             RatisLog its,
-            Attendance workersHere,
+            Liveness workersHere,
             LatencyTable latencies,
             RepairLog mending,
             Function<String, String> shortfalls,
-            RelayDesk relays) {
-        return new PoolLook(
+            RelayManager relays) {
+        return new PoolStatusView(
                 id,
                 software(),
                 its,
@@ -232,14 +233,14 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** The first gateway is this one's own; the others are asked. */
-    private static LimitsDesk limits(
+    private static LimitsManager limits(
             RatisLog log,
             TicketSigner signer,
             Transport transport,
             Supplier<List<String>> gateways,
             LongSupplier unixMillis,
             Time time) {
-        return new LimitsDesk(
+        return new LimitsManager(
                 log,
                 signer,
                 transport,
@@ -248,9 +249,9 @@ public final class Coordinator implements AutoCloseable {
                 time);
     }
 
-    private static RelayDesk relay(
+    private static RelayManager relay(
             CoordinatorOptions options, LeaseTable leases, RatisLog log, Time time) {
-        return new RelayDesk(
+        return new RelayManager(
                 options.advertised().stream().findFirst().orElse(""),
                 leases,
                 () -> log.state().policy().relayBytesPerSecond(),
@@ -272,18 +273,18 @@ public final class Coordinator implements AutoCloseable {
      */
     public static Coordinator start(CoordinatorOptions options, Time time) {
         SecureRandom random = new SecureRandom();
-        RaftPlace.checkId(options.id());
+        RaftNodeResolver.checkId(options.id());
         CoordinatorIdentity identity =
                 CoordinatorIdentity.read(options.dataDirectory(), options.id(), time);
         DataDirectory directory =
                 DataDirectory.open(
                         options.dataDirectory(),
                         options.id(),
-                        () -> StartSteps.newcomer(options, identity.transport(), time));
+                        () -> StartupSteps.newcomer(options, identity.transport(), time));
         RatisLog log = null;
         try {
             TicketSigner signer = TicketSigner.open(directory.ticketKey());
-            RaftNode place = RaftPlace.of(options, directory);
+            RaftNode place = RaftNodeResolver.of(options, directory);
             log =
                     RatisLog.open(
                             place,
@@ -291,10 +292,10 @@ public final class Coordinator implements AutoCloseable {
                             () -> new CommandId(random.nextLong(), random.nextLong()),
                             identity.transport(),
                             time);
-            StartSteps.join(options, identity.transport(), directory, place, log, time);
-            StartSteps.catchUp(options, identity.transport(), directory, log, time);
+            StartupSteps.join(options, identity.transport(), directory, place, log, time);
+            StartupSteps.catchUp(options, identity.transport(), directory, log, time);
             identity.attach(log);
-            StartSteps.announce(log, signer.publicKey(), options.policy());
+            StartupSteps.announce(log, signer.publicKey(), options.policy());
             Coordinator coordinator =
                     new Coordinator(
                             options,
@@ -302,7 +303,7 @@ public final class Coordinator implements AutoCloseable {
                             log,
                             signer,
                             identity,
-                            StartSteps.hostKey(options, random),
+                            StartupSteps.hostKey(options, random),
                             random,
                             time);
             identity.keepFresh(coordinator.gateways);
@@ -356,17 +357,17 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** Draws routes. */
-    public RouteDesk routes() {
+    public RouteSelector routes() {
         return routes;
     }
 
     /** Where repairs of running generations are told, to be shown in the status. */
-    public Repairs repairLog() {
+    public RepairTracker repairLog() {
         return repairLog;
     }
 
     /** Draws the next routes of running sessions. */
-    public RepairDesk repairs() {
+    public RouteRepairer repairs() {
         return repairs;
     }
 
@@ -381,7 +382,7 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** Who pays for callers, and where what they use is counted. */
-    public UsageDesk usage() {
+    public UsageService usage() {
         return books.desk();
     }
 
@@ -408,7 +409,7 @@ public final class Coordinator implements AutoCloseable {
     }
 
     /** Who may ask, and how much. */
-    public Gate gate() {
+    public AccessControl gate() {
         return gate;
     }
 

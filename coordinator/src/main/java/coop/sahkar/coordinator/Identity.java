@@ -71,7 +71,7 @@ public record Identity(String id, UUID groupId, boolean joined) {
     void write(Path directory) throws IOException {
         String text = FIRST_LINE + "\n" + id + "\n" + GROUP + groupId + "\n";
         String all = joined ? text + JOINED + "\n" : text;
-        WholeFile.write(file(directory), all.getBytes(StandardCharsets.UTF_8));
+        AtomicFiles.write(file(directory), all.getBytes(StandardCharsets.UTF_8));
     }
 
     private static Path file(Path directory) {

@@ -4,13 +4,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.accounts.AccountDesk;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.coordinator.placement.PlacementDecision;
-import coop.sahkar.coordinator.routing.RouteAnswer;
-import coop.sahkar.coordinator.routing.RouteWish;
+import coop.sahkar.coordinator.placement.PlacementController;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.governance.Policy;
@@ -152,7 +152,7 @@ class CoordinatorTest {
         workers("d");
 
         time.pause();
-        time.advance(Duration.ofMillis(2 * PlacementDecision.PATIENCE_MILLIS));
+        time.advance(Duration.ofMillis(2 * PlacementController.PATIENCE_MILLIS));
         assertThat(coordinator.pool().state().placement().of("d")).isEmpty();
         assertThat(draw("tiny", 100, Set.of()).ticket().stages())
                 .extracting(RouteStage::workerId)
@@ -233,7 +233,7 @@ class CoordinatorTest {
         assertThat(draw("tiny", 1, Set.of("a")).ticket().head().workerId()).isEqualTo("b");
         time.pause(); // reservations expire with time
         for (int i = 0; i < 4; i++) {
-            if (ask("tiny", 500, Set.of("b")) instanceof RouteAnswer.None none) {
+            if (ask("tiny", 500, Set.of("b")) instanceof RouteResult.NoRoute none) {
                 assertThat(none.problem().kind()).isEqualTo(Problem.Kind.OVERLOADED);
                 assertThat(none.problem().retryAfterMillis()).isPositive();
                 return;
@@ -307,7 +307,7 @@ class CoordinatorTest {
         Caller operator = operator();
         coordinator.announce("127.0.0.1:1");
         await().until(() -> coordinator.pool().state().cluster().level() >= FeatureLevel.NOTICES);
-        AccountDesk desk = coordinator.gate().desk();
+        AccountService desk = coordinator.gate().desk();
         desk.giveNotice(operator, "tiny", OptionalLong.of(3_600_000));
         assertThat(coordinator.models().getFirst().getGoneAtMillis())
                 .isGreaterThan(time.unixMillis() + 3_000_000);
@@ -317,7 +317,7 @@ class CoordinatorTest {
         desk.giveNotice(operator, "tiny", OptionalLong.empty());
         await().until(() -> a.assignment().getShardsCount() == 0);
         assertThatThrownBy(() -> desk.giveNotice(operator, "tiny", OptionalLong.empty()))
-                .isInstanceOf(AccountDesk.Refused.class)
+                .isInstanceOf(AccountService.RefusedException.class)
                 .hasMessageContaining("No such model");
     }
 
@@ -333,12 +333,12 @@ class CoordinatorTest {
 
     private Caller operator() throws IOException {
         String key = HostKey.read(directory.resolve("data")).orElseThrow();
-        Doorkeeper.Entry entry =
+        ApiKeyAuthenticator.Result entry =
                 coordinator
                         .gate()
                         .doorkeeper()
                         .identify("Bearer " + key, null, InetAddress.getLoopbackAddress());
-        return ((Doorkeeper.Entry.Known) entry).caller();
+        return ((ApiKeyAuthenticator.Result.Accepted) entry).caller();
     }
 
     @Test
@@ -447,11 +447,11 @@ class CoordinatorTest {
         workers("old");
         String model = publish(1);
         awaitReady();
-        RouteWish wish =
-                new RouteWish(model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"));
+        RouteQuery wish =
+                new RouteQuery(model, 64, Set.of(), List.of(), null, 0, "", List.of("top_a"));
         assertThat(coordinator.routes().draw(wish))
                 .isInstanceOfSatisfying(
-                        RouteAnswer.None.class,
+                        RouteResult.NoRoute.class,
                         none -> {
                             assertThat(none.problem().kind())
                                     .isEqualTo(Problem.Kind.INVALID_REQUEST);
@@ -461,11 +461,11 @@ class CoordinatorTest {
         assertThat(draw(model, 64, Set.of()).ticket().extendedSampling()).isFalse();
 
         FakeWorker.withExtendedSampling(channel, "new");
-        RouteAnswer answer =
+        RouteResult answer =
                 await().until(
                                 () -> coordinator.routes().draw(wish),
-                                RouteAnswer.Found.class::isInstance);
-        Ticket ticket = ((RouteAnswer.Found) answer).route().ticket().ticket();
+                                RouteResult.Found.class::isInstance);
+        Ticket ticket = ((RouteResult.Found) answer).route().ticket().ticket();
         assertThat(ticket.stages()).allMatch(stage -> stage.workerId().equals("new"));
         assertThat(ticket.extendedSampling()).isTrue();
     }
@@ -503,21 +503,21 @@ class CoordinatorTest {
                 .until(() -> coordinator.models().getFirst().getReady());
     }
 
-    private RouteAnswer ask(String model, int positions, Set<String> avoid) {
-        RouteWish wish = new RouteWish(model, positions, avoid, List.of(), null, 0, "");
+    private RouteResult ask(String model, int positions, Set<String> avoid) {
+        RouteQuery wish = new RouteQuery(model, positions, avoid, List.of(), null, 0, "");
         return coordinator.routes().draw(wish);
     }
 
     private SealedTicket draw(String model, int positions, Set<String> avoid) {
-        RouteAnswer answer = ask(model, positions, avoid);
-        assertThat(answer).isInstanceOf(RouteAnswer.Found.class);
-        return ((RouteAnswer.Found) answer).route().ticket();
+        RouteResult answer = ask(model, positions, avoid);
+        assertThat(answer).isInstanceOf(RouteResult.Found.class);
+        return ((RouteResult.Found) answer).route().ticket();
     }
 
     private Problem problem(String model, int positions) {
-        RouteAnswer answer = ask(model, positions, Set.of());
-        assertThat(answer).isInstanceOf(RouteAnswer.None.class);
-        return ((RouteAnswer.None) answer).problem();
+        RouteResult answer = ask(model, positions, Set.of());
+        assertThat(answer).isInstanceOf(RouteResult.NoRoute.class);
+        return ((RouteResult.NoRoute) answer).problem();
     }
 
     private ModelsGrpc.ModelsBlockingStub models() {

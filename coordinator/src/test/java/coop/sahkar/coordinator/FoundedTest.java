@@ -2,7 +2,7 @@ package coop.sahkar.coordinator;
 
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
-import coop.sahkar.coordinator.identity.Founding;
+import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -45,7 +45,7 @@ abstract class FoundedTest {
     void start() throws Exception {
         data = directory.resolve("c1");
         NodeFolder folder =
-                Founding.found(data, "forest", "c1", List.of("127.0.0.1"), time.unixMillis());
+                CaBootstrap.found(data, "forest", "c1", List.of("127.0.0.1"), time.unixMillis());
         operator = transport(folder.credentials().orElseThrow());
         coordinator = Coordinator.start(CoordinatorOptions.single("c1", data), time);
         gateway = Gateway.start(coordinator, GatewayOptions.defaults().at("127.0.0.1", 0));

@@ -3,8 +3,8 @@ package coop.sahkar.coordinator;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.usage.Use;
-import coop.sahkar.governance.Access;
+import coop.sahkar.coordinator.usage.UsageEvent;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.ledger.Ledger;
@@ -103,7 +103,7 @@ class LedgerPostingTest {
 
     private Coordinator start(int usageIntervalMillis) {
         PolicySettings settings =
-                new PolicySettings(Policy.DEFAULT, Access.DEFAULT, VotingRules.DEFAULT)
+                new PolicySettings(Policy.DEFAULT, AccessPolicy.DEFAULT, VotingRules.DEFAULT)
                         .with(
                                 "ledger.usage_interval_millis",
                                 Integer.toString(usageIntervalMillis));
@@ -116,8 +116,8 @@ class LedgerPostingTest {
         return coordinator.pool().state().ledger().account("commons").spentMicros();
     }
 
-    private static Use use(int tokens) {
-        return new Use(
+    private static UsageEvent use(int tokens) {
+        return new UsageEvent(
                 "commons",
                 "m@d",
                 6,

@@ -18,7 +18,7 @@ import java.util.TreeMap;
  * @param access who may ask, and how much
  * @param votes how members decide about all this
  */
-public record PolicySettings(Policy policy, Access access, VotingRules votes) {
+public record PolicySettings(Policy policy, AccessPolicy access, VotingRules votes) {
     private static final String POOL = "pool.";
     private static final String LEDGER = "ledger.";
     private static final String TIERS = "tiers.";
@@ -58,12 +58,12 @@ public record PolicySettings(Policy policy, Access access, VotingRules votes) {
     public static String plain(String name, String written) {
         String value = written.strip();
         if (ON_OR_OFF.contains(name)) {
-            return Written.yesOrNo(value).map(on -> on ? "on" : "off").orElse(value);
+            return SettingParser.yesOrNo(value).map(on -> on ? "on" : "off").orElse(value);
         }
         if (value.equalsIgnoreCase(NONE)) {
             return NONE;
         }
-        OptionalLong number = Written.number(value);
+        OptionalLong number = SettingParser.number(value);
         if (number.isEmpty()) {
             number = inUnit(name, value);
         }
@@ -72,9 +72,9 @@ public record PolicySettings(Policy policy, Access access, VotingRules votes) {
 
     private static OptionalLong inUnit(String name, String value) {
         if (name.endsWith("_bytes_per_second")) {
-            return Written.bytes(value);
+            return SettingParser.bytes(value);
         }
-        OptionalLong span = Written.millis(value);
+        OptionalLong span = SettingParser.millis(value);
         long unit = name.endsWith("_minutes") ? 60_000 : name.endsWith("_seconds") ? 1_000 : 1;
         boolean whole = name.matches(".*_(millis|seconds|minutes)") && span.orElse(1) % unit == 0;
         return whole && span.isPresent()
@@ -90,11 +90,13 @@ public record PolicySettings(Policy policy, Access access, VotingRules votes) {
      */
     public PolicySettings with(String name, String value) {
         if (name.equals(ANONYMOUS)) {
-            Access other = new Access(onOff(name, value), access.membersInvite(), access.tiers());
+            AccessPolicy other =
+                    new AccessPolicy(onOff(name, value), access.membersInvite(), access.tiers());
             return new PolicySettings(policy, other, votes);
         }
         if (name.equals(MEMBERS_INVITE)) {
-            Access other = new Access(access.anonymous(), onOff(name, value), access.tiers());
+            AccessPolicy other =
+                    new AccessPolicy(access.anonymous(), onOff(name, value), access.tiers());
             return new PolicySettings(policy, other, votes);
         }
         if (name.startsWith(POOL)) {
@@ -157,14 +159,14 @@ public record PolicySettings(Policy policy, Access access, VotingRules votes) {
         return numbers;
     }
 
-    private Access withTier(String name, String value) {
+    private AccessPolicy withTier(String name, String value) {
         SortedMap<String, Tier> tiers = new TreeMap<>(access.tiers());
         String[] words = name.substring(TIERS.length()).split("\\.", -1);
         if (words.length == 1 && value.equals(NONE)) {
             if (tiers.remove(words[0]) == null) {
                 throw new IllegalArgumentException("there is no tier %s".formatted(words[0]));
             }
-            return new Access(access.anonymous(), access.membersInvite(), tiers);
+            return new AccessPolicy(access.anonymous(), access.membersInvite(), tiers);
         }
         if (words.length != 2) {
             throw unknown(name);
@@ -176,7 +178,7 @@ public record PolicySettings(Policy policy, Access access, VotingRules votes) {
         }
         numbers.put(words[1], value.equals(NONE) ? 0 : number(name, value, Long.MAX_VALUE));
         tiers.put(words[0], tier(words[0], numbers));
-        return new Access(access.anonymous(), access.membersInvite(), tiers);
+        return new AccessPolicy(access.anonymous(), access.membersInvite(), tiers);
     }
 
     private static boolean onOff(String name, String value) {

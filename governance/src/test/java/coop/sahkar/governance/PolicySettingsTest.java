@@ -13,7 +13,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** Settings by name: each changes what it names and nothing else. */
 class PolicySettingsTest {
     private static final PolicySettings NEW_POOL =
-            new PolicySettings(Policy.DEFAULT, Access.DEFAULT, VotingRules.DEFAULT);
+            new PolicySettings(Policy.DEFAULT, AccessPolicy.DEFAULT, VotingRules.DEFAULT);
 
     /** So far from a new pool's that whatever is reset shows. */
     private static final PolicySettings OTHER =

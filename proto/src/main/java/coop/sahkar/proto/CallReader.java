@@ -61,7 +61,7 @@ public final class CallReader {
     private final JsonEnd end = new JsonEnd();
     private State state = State.TEXT;
     private String opened = "";
-    private CallHeader header = new CallHeader(false);
+    private ToolCallHeader header = new ToolCallHeader(false);
 
     /** Objects of the current call whose closing brace is still to come. */
     private int openObjects;
@@ -155,20 +155,20 @@ public final class CallReader {
      */
     private boolean startHeader(String opening) {
         opened = opening;
-        header = new CallHeader(syntax == CallSyntax.BARE);
+        header = new ToolCallHeader(syntax == CallSyntax.BARE);
         return enter(State.HEADER);
     }
 
     private boolean header(List<Part> parts, boolean last) {
-        CallHeader.Result result = header.scan(held);
+        ToolCallHeader.Result result = header.scan(held);
         boolean offered = rules.names().contains(header.name());
-        if (result == CallHeader.Result.INCOMPLETE
+        if (result == ToolCallHeader.Result.INCOMPLETE
                 && !last
                 && (offered || header.name().isEmpty())) {
             return false;
         }
-        boolean complete = result == CallHeader.Result.COMPLETE;
-        if (!offered || !(complete || result == CallHeader.Result.ARGUMENTS_FOLLOW)) {
+        boolean complete = result == ToolCallHeader.Result.COMPLETE;
+        if (!offered || !(complete || result == ToolCallHeader.Result.ARGUMENTS_FOLLOW)) {
             parts.add(new Part.Text(opened));
             return enter(syntax == CallSyntax.TAGGED ? State.TEXT : State.PLAIN);
         }
@@ -196,7 +196,7 @@ public final class CallReader {
     }
 
     private boolean rest(boolean last) {
-        Matcher rest = CallHeader.TRAILER.matcher(held);
+        Matcher rest = ToolCallHeader.TRAILER.matcher(held);
         if (rest.lookingAt()) {
             held.delete(0, rest.end());
             if (--openObjects > 0) {

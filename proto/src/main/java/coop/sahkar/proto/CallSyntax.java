@@ -79,10 +79,10 @@ public enum CallSyntax {
         String whole = grammar + rules();
         boolean anyOrder = grammar.contains("\n" + MEMBERS + " ::= ");
         if (grammar.startsWith("root ::= " + FREE + "\n")) {
-            return whole + FreeCalls.rules(this, FREE, true, anyOrder);
+            return whole + OptionalToolCallGrammar.rules(this, FREE, true, anyOrder);
         }
         return grammar.startsWith("root ::= " + FREE_ONE + "\n")
-                ? whole + FreeCalls.rules(this, FREE_ONE, false, anyOrder)
+                ? whole + OptionalToolCallGrammar.rules(this, FREE_ONE, false, anyOrder)
                 : whole;
     }
 

@@ -108,7 +108,7 @@ public final class HiddenStates {
         for (int done = 0; done < count; done += RUN) {
             int run = Math.min(RUN, count - done);
             in.get(wide, 0, run);
-            Halves.narrow(wide, narrow, run);
+            HalfFloats.narrow(wide, narrow, run);
             out.put(narrow, 0, run);
         }
         return result;
@@ -123,7 +123,7 @@ public final class HiddenStates {
         for (int done = 0; done < count; done += RUN) {
             int run = Math.min(RUN, count - done);
             in.get(narrow, 0, run);
-            Halves.widen(narrow, wide, run);
+            HalfFloats.widen(narrow, wide, run);
             out.put(wide, 0, run);
         }
     }

@@ -38,8 +38,8 @@ record AnthropicDialect(String key, int usualLength) implements Dialect {
     }
 
     @Override
-    public Reading reading(String service) {
-        return new AnthropicReading(service);
+    public ResponseParser reading(String service) {
+        return new AnthropicResponseParser(service);
     }
 
     @Override

@@ -19,23 +19,23 @@ interface Dialect {
     SortedMap<String, String> headers();
 
     /** Reads one answer. */
-    Reading reading(String service);
+    ResponseParser reading(String service);
 
     /** One answer being read. Used by one thread. */
-    interface Reading {
+    interface ResponseParser {
         /**
          * What an event of the stream means.
          *
-         * @throws NotAnAnswer if it cannot be understood
+         * @throws MalformedResponseException if it cannot be understood
          */
-        List<AnswerEvent> event(String name, String data) throws NotAnAnswer;
+        List<AnswerEvent> event(String name, String data) throws MalformedResponseException;
 
         /**
          * What an answer in one piece means.
          *
-         * @throws NotAnAnswer if it cannot be understood
+         * @throws MalformedResponseException if it cannot be understood
          */
-        List<AnswerEvent> whole(Json body) throws NotAnAnswer;
+        List<AnswerEvent> whole(Json body) throws MalformedResponseException;
 
         /** What it means that the stream ends here; nothing if all was said before. */
         List<AnswerEvent> end();

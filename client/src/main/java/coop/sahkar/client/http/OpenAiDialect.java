@@ -53,8 +53,8 @@ record OpenAiDialect(
     }
 
     @Override
-    public Reading reading(String service) {
-        return new OpenAiReading(service);
+    public ResponseParser reading(String service) {
+        return new OpenAiResponseParser(service);
     }
 
     @Override
@@ -145,7 +145,7 @@ record OpenAiDialect(
     private void calls(Map<String, @Nullable Object> json, List<ToolCall> calls, String model) {
         List<Object> all = new ArrayList<>();
         for (ToolCall call : calls) {
-            Signature own = Signature.read(call.signature(), service);
+            ToolCallSignature own = ToolCallSignature.read(call.signature(), service);
             Map<String, @Nullable Object> wanted = new LinkedHashMap<>();
             wanted.put("id", call.id());
             wanted.put("type", "function");

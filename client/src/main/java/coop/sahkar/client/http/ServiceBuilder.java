@@ -30,7 +30,7 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
     private Time time = Time.system();
 
     ServiceBuilder(String baseUrl, Set<Feature> features, Set<String> parameters) {
-        this.base = HttpService.base(baseUrl);
+        this.base = HttpProvider.base(baseUrl);
         this.name = base.getHost();
         this.features = EnumSet.copyOf(features);
         this.parameters = new TreeSet<>(parameters);
@@ -113,7 +113,7 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
         return parameters;
     }
 
-    final HttpService service(Dialect dialect, boolean continues) {
+    final HttpProvider service(Dialect dialect, boolean continues) {
         List<Offer> all = offers;
         if (continues) {
             features.add(Feature.CONTINUATION);
@@ -121,7 +121,7 @@ abstract sealed class ServiceBuilder<B extends ServiceBuilder<B>>
         }
         Profile profile =
                 new Profile(name, all, features, parameters, dataUse, allowance, patience);
-        return new HttpService(profile, base, dialect, time);
+        return new HttpProvider(profile, base, dialect, time);
     }
 
     private static Offer continuing(Offer offer) {

@@ -158,7 +158,7 @@ public final class PoolProvider implements Provider {
 
     @Override
     public Answer ask(Call call) {
-        return new PoolAnswer(call, ring, time);
+        return new PoolResponse(call, ring, time);
     }
 
     /**
@@ -175,7 +175,7 @@ public final class PoolProvider implements Provider {
                                 .list(ListModelsRequest.getDefaultInstance()))
                 .getModelsList()
                 .stream()
-                .map(Wire::model)
+                .map(PoolMessages::model)
                 .toList();
     }
 
@@ -187,10 +187,10 @@ public final class PoolProvider implements Provider {
                                 .withDeadlineAfter(
                                         time.stretch(QUESTION_TIMEOUT.toMillis()),
                                         TimeUnit.MILLISECONDS)
-                                .countTokens(Wire.input(request, model, "").build()));
+                                .countTokens(PoolMessages.input(request, model, "").build()));
         if (reply.hasProblem()) {
             throw InferenceException.of(
-                    Wire.failure(coop.sahkar.proto.Wire.fromWire(reply.getProblem())));
+                    PoolMessages.failure(coop.sahkar.proto.Wire.fromWire(reply.getProblem())));
         }
         return OptionalInt.of(reply.getTokens());
     }
@@ -208,7 +208,8 @@ public final class PoolProvider implements Provider {
                 String where = coordinator.address().toString();
                 last = e.getStatus();
                 if (last.getCode() != Status.Code.UNAVAILABLE) {
-                    throw InferenceException.of(Wire.failure(Wire.problem(last, where)));
+                    throw InferenceException.of(
+                            PoolMessages.failure(PoolMessages.problem(last, where)));
                 }
                 unreachable.add(where);
             }

@@ -1,6 +1,6 @@
 /**
  * The pool as a provider: gRPC to any of its coordinators. Generated protobuf classes stay inside
- * {@code Wire}, {@code CoordinatorCall} and {@code PoolAnswer}.
+ * {@code PoolMessages}, {@code CoordinatorCall} and {@code PoolResponse}.
  */
 @NullMarked
 package coop.sahkar.client.pool;

@@ -7,18 +7,23 @@ import coop.sahkar.client.provider.Allowance;
  * request begins, by estimate, and put right when it ends.
  */
 record Meter(
-        Window requestsMinute,
-        Window requestsDay,
-        Window tokensMinute,
-        Window tokensDay,
-        Window moneyDay,
+        SlidingWindow requestsMinute,
+        SlidingWindow requestsDay,
+        SlidingWindow tokensMinute,
+        SlidingWindow tokensDay,
+        SlidingWindow moneyDay,
         int running) {
     /** How soon to look again when an answer under way has to end first; nobody knows when. */
     static final long LOOK_AGAIN_MILLIS = 50;
 
     static final Meter NEW =
             new Meter(
-                    Window.minute(), Window.day(), Window.minute(), Window.day(), Window.day(), 0);
+                    SlidingWindow.minute(),
+                    SlidingWindow.day(),
+                    SlidingWindow.minute(),
+                    SlidingWindow.day(),
+                    SlidingWindow.day(),
+                    0);
 
     /** When a request of this size may begin. */
     long roomAt(Allowance allowance, long tokens, long microDollars, long nowMillis) {

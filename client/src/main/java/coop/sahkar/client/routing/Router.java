@@ -30,15 +30,15 @@ import java.util.TreeSet;
  */
 public final class Router {
     /** Rested later than all others. */
-    private static final long LAST = Window.NEVER - 1;
+    private static final long LAST = SlidingWindow.NEVER - 1;
 
     private Router() {}
 
     /** Whether a candidate may be asked, and when. */
-    private record Verdict(
+    private record Availability(
             Candidate candidate, long atMillis, long softUntilMillis, String reason) {
         boolean isNever() {
-            return atMillis == Window.NEVER;
+            return atMillis == SlidingWindow.NEVER;
         }
     }
 
@@ -63,19 +63,19 @@ public final class Router {
             Course course,
             Policy policy,
             long nowMillis) {
-        List<Verdict> verdicts =
+        List<Availability> verdicts =
                 candidates.stream()
                         .map(c -> judge(c, need, standings, course, policy, nowMillis))
                         .toList();
         if (isOver(course, policy)) {
             return giveUp(verdicts, nowMillis);
         }
-        Optional<Verdict> blip = blip(verdicts, course, policy, nowMillis);
+        Optional<Availability> blip = blip(verdicts, course, policy, nowMillis);
         if (blip.isPresent()) {
             return askOrWait(blip.get(), nowMillis);
         }
-        Comparator<Verdict> preferred = preferred(need, standings, policy);
-        Optional<Verdict> rested =
+        Comparator<Availability> preferred = preferred(need, standings, policy);
+        Optional<Availability> rested =
                 verdicts.stream()
                         .filter(v -> Math.max(v.atMillis, v.softUntilMillis) <= nowMillis)
                         .min(preferred);
@@ -86,15 +86,15 @@ public final class Router {
         return verdicts.stream()
                 .filter(v -> !v.isNever())
                 .min(
-                        Comparator.<Verdict>comparingLong(v -> Math.max(v.atMillis, nowMillis))
-                                .thenComparingLong(Verdict::softUntilMillis)
+                        Comparator.<Availability>comparingLong(v -> Math.max(v.atMillis, nowMillis))
+                                .thenComparingLong(Availability::softUntilMillis)
                                 .thenComparing(preferred))
                 .filter(v -> v.atMillis - nowMillis <= waitLeft(course, policy))
                 .map(v -> askOrWait(v, nowMillis))
                 .orElseGet(() -> giveUp(verdicts, nowMillis));
     }
 
-    private static Step askOrWait(Verdict verdict, long nowMillis) {
+    private static Step askOrWait(Availability verdict, long nowMillis) {
         return verdict.atMillis <= nowMillis
                 ? new Step.Ask(verdict.candidate)
                 : new Step.Wait(verdict.atMillis - nowMillis);
@@ -110,8 +110,8 @@ public final class Router {
                 || (course.delivered() && !policy.mayContinue());
     }
 
-    private static Optional<Verdict> blip(
-            List<Verdict> verdicts, Course course, Policy policy, long nowMillis) {
+    private static Optional<Availability> blip(
+            List<Availability> verdicts, Course course, Policy policy, long nowMillis) {
         return course.last()
                 .filter(m -> m.failure().kind().isBlip() && !course.delivered())
                 .flatMap(m ->
@@ -127,7 +127,7 @@ public final class Router {
         return (policy.backoff().toMillis() * 3) << Math.min(policy.retries(), 6);
     }
 
-    private static Step giveUp(List<Verdict> verdicts, long nowMillis) {
+    private static Step giveUp(List<Availability> verdicts, long nowMillis) {
         return new Step.GiveUp(
                 verdicts.stream()
                         .map(v ->
@@ -140,7 +140,7 @@ public final class Router {
                         .toList());
     }
 
-    private static Verdict judge(
+    private static Availability judge(
             Candidate candidate,
             Need need,
             Standings standings,
@@ -149,11 +149,11 @@ public final class Router {
             long nowMillis) {
         String unable = unable(candidate, need, course, policy);
         if (!unable.isEmpty()) {
-            return new Verdict(candidate, Window.NEVER, 0, unable);
+            return new Availability(candidate, SlidingWindow.NEVER, 0, unable);
         }
         long room = room(candidate, need, standings, nowMillis);
-        if (room == Window.NEVER) {
-            return new Verdict(candidate, room, 0, "allows less than this request needs");
+        if (room == SlidingWindow.NEVER) {
+            return new Availability(candidate, room, 0, "allows less than this request needs");
         }
         String reason = room > nowMillis ? "is at the limit that was set for it" : "";
         Standing standing = standings.of(candidate.pair());
@@ -161,20 +161,20 @@ public final class Router {
         if (missed.isPresent()) {
             long stated = standing.stated() && policy.rests() ? standing.restUntilMillis() : 0;
             long again = Math.max(stated, missed.get().againAtMillis());
-            return new Verdict(candidate, Math.max(room, again), 0, "failed before");
+            return new Availability(candidate, Math.max(room, again), 0, "failed before");
         }
         if (course.contextTooShort() > 0 && candidate.offer().contextTokens() == 0) {
             // It may be long enough; those that are known to be go first.
-            return new Verdict(candidate, room, LAST, reason);
+            return new Availability(candidate, room, LAST, reason);
         }
         if (!policy.rests() || standing.restUntilMillis() <= nowMillis) {
-            return new Verdict(candidate, room, 0, reason);
+            return new Availability(candidate, room, 0, reason);
         }
         FailureKind why = standing.why();
         String rests = "rests after " + (why == null ? "a failure" : words(why));
         return standing.stated()
-                ? new Verdict(candidate, Math.max(room, standing.restUntilMillis()), 0, rests)
-                : new Verdict(candidate, room, standing.restUntilMillis(), rests);
+                ? new Availability(candidate, Math.max(room, standing.restUntilMillis()), 0, rests)
+                : new Availability(candidate, room, standing.restUntilMillis(), rests);
     }
 
     private static long room(Candidate candidate, Need need, Standings standings, long nowMillis) {
@@ -228,8 +228,9 @@ public final class Router {
         return course.delivered() && !continues ? "cannot go on with a begun answer" : "";
     }
 
-    private static Comparator<Verdict> preferred(Need need, Standings standings, Policy policy) {
-        Comparator<Verdict> first =
+    private static Comparator<Availability> preferred(
+            Need need, Standings standings, Policy policy) {
+        Comparator<Availability> first =
                 switch (policy.preference()) {
                     case ORDER -> Comparator.comparingInt(v -> v.candidate.index());
                     case COST ->

@@ -86,7 +86,7 @@ class FaultTest {
         String limit = "{\"error\":{\"message\":\"slow down\",\"code\":\"rate_limit_exceeded\"}}";
         String spent = "{\"error\":{\"message\":\"x\",\"code\":\"insufficient_quota\"}}";
         String context = "{\"error\":{\"message\":\"x\",\"code\":\"context_length_exceeded\"}}";
-        String big = "data: " + "x".repeat(Bounds.MAX_LINE_BYTES + 1);
+        String big = "data: " + "x".repeat(ResponseLimits.MAX_LINE_BYTES + 1);
         return Stream.of(
                 fault("refuses the key", FakeService.refusing(401, "{}"), FailureKind.AUTH, 1),
                 fault("forbids", FakeService.refusing(403, "no"), FailureKind.AUTH, 1),

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.accounts;
 
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
@@ -29,7 +29,7 @@ public record Caller(String account, String name, boolean keyed, Role role, Tier
     }
 
     static Caller host() {
-        return new Caller(HOST, HOST, true, Role.OPERATOR, Tier.unlimited(Access.MEMBER));
+        return new Caller(HOST, HOST, true, Role.OPERATOR, Tier.unlimited(AccessPolicy.MEMBER));
     }
 
     /** Whether it may do what only operators may. */

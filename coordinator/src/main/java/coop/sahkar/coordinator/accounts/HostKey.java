@@ -23,9 +23,9 @@ public final class HostKey {
 
     /** Draws a key, leaves it in the folder in the place of the last one, and returns its hash. */
     public static String draw(Path folder, RandomGenerator random) throws IOException {
-        String key = KeyText.draw(random);
+        String key = ApiKeyFormat.draw(random);
         PrivateFiles.write(folder.resolve(FILE), (key + "\n").getBytes(StandardCharsets.UTF_8));
-        return KeyText.hash(key);
+        return ApiKeyFormat.hash(key);
     }
 
     /** The key in a coordinator's folder; empty if there is none that one can read. */
@@ -36,7 +36,7 @@ public final class HostKey {
                 return Optional.empty();
             }
             return Optional.of(Files.readString(file, StandardCharsets.US_ASCII).strip())
-                    .filter(KeyText::meantAsOurs);
+                    .filter(ApiKeyFormat::meantAsOurs);
         } catch (IOException unreadable) {
             return Optional.empty();
         }

@@ -9,17 +9,17 @@ public final class AuditCounts {
     private final AtomicLong open = new AtomicLong();
     private volatile String lastOpen = "";
 
-    void heard(String worker, Finding finding) {
+    void heard(String worker, TrialResult finding) {
         switch (finding) {
-            case Finding.Agreed() -> agreed.incrementAndGet();
-            case Finding.Outvoted() -> outvoted.incrementAndGet();
-            case Finding.OthersDoubted(var others) -> {
+            case TrialResult.Agreed() -> agreed.incrementAndGet();
+            case TrialResult.Outvoted() -> outvoted.incrementAndGet();
+            case TrialResult.OthersSuspected(var others) -> {
                 open.incrementAndGet();
                 lastOpen =
                         "%s gave another answer than two chains that agreed"
                                 .formatted(String.join(", ", others));
             }
-            case Finding.Open(var why) -> {
+            case TrialResult.Inconclusive(var why) -> {
                 open.incrementAndGet();
                 lastOpen = worker + ": " + why;
             }

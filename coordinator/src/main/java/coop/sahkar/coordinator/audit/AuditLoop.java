@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.audit;
 
-import coop.sahkar.coordinator.liveness.Attendance;
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.FeatureLevel;
 import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolState;
@@ -32,7 +32,7 @@ public final class AuditLoop implements AutoCloseable {
     private static final int HASTE = 10;
 
     private final ReplicatedLog log;
-    private final Attendance attendance;
+    private final Liveness attendance;
     private final LongSupplier unixMillis;
     private final RandomGenerator random = new SecureRandom();
     private final AuditCounts counts = new AuditCounts();
@@ -43,7 +43,7 @@ public final class AuditLoop implements AutoCloseable {
     /**
      * @param unixMillis the time that exclusions are dated with
      */
-    public AuditLoop(ReplicatedLog log, Attendance attendance, LongSupplier unixMillis, Time time) {
+    public AuditLoop(ReplicatedLog log, Liveness attendance, LongSupplier unixMillis, Time time) {
         this.log = log;
         this.attendance = attendance;
         this.unixMillis = unixMillis;
@@ -55,7 +55,7 @@ public final class AuditLoop implements AutoCloseable {
      *
      * @param asker reaches the workers as users' questions do
      */
-    public void start(Asker asker) {
+    public void start(ProbeRunner asker) {
         var _ =
                 thread.scheduleWithFixedDelay(
                         () -> look(asker), LOOK_MILLIS, LOOK_MILLIS, TimeUnit.MILLISECONDS);
@@ -66,7 +66,7 @@ public final class AuditLoop implements AutoCloseable {
         return counts;
     }
 
-    private void look(Asker asker) {
+    private void look(ProbeRunner asker) {
         try {
             PoolState state = log.state();
             int interval = state.policy().auditIntervalMillis();
@@ -100,7 +100,7 @@ public final class AuditLoop implements AutoCloseable {
         NavigableMap<String, WorkerPresence> serving = new TreeMap<>(attendance.now());
         serving.values()
                 .removeIf(worker ->
-                        worker.standing() != Standing.HERE
+                        worker.standing() != State.HERE
                                 || worker.shards().stream().noneMatch(ShardStatus::serving));
         return serving;
     }

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.audit;
 
-import coop.sahkar.coordinator.audit.Suspicions.Standing;
+import coop.sahkar.coordinator.audit.SuspicionTracker.Score;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.routing.Readiness;
@@ -20,7 +20,7 @@ import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Tries one worker after the other, and excludes whom {@link Suspicions} prove wrong. */
+/** Tries one worker after the other, and excludes whom {@link SuspicionTracker} prove wrong. */
 final class Auditor {
     private static final Logger LOG = LoggerFactory.getLogger(Auditor.class);
 
@@ -34,12 +34,12 @@ final class Auditor {
     private static final int MOST_LOOKED_AT = 64;
 
     private final ReplicatedLog log;
-    private final Asker asker;
-    private final QuestionWriter writer;
+    private final ProbeRunner asker;
+    private final ProbeGenerator writer;
     private final AuditCounts counts;
     private final RandomGenerator random;
     private final LongSupplier unixMillis;
-    private final Suspicions suspicions = new Suspicions();
+    private final SuspicionTracker suspicions = new SuspicionTracker();
 
     /**
      * @param asker reaches the workers as users' questions do
@@ -49,13 +49,13 @@ final class Auditor {
      */
     Auditor(
             ReplicatedLog log,
-            Asker asker,
+            ProbeRunner asker,
             AuditCounts counts,
             RandomGenerator random,
             LongSupplier unixMillis) {
         this.log = log;
         this.asker = asker;
-        this.writer = new QuestionWriter(asker, random);
+        this.writer = new ProbeGenerator(asker, random);
         this.counts = counts;
         this.random = random;
         this.unixMillis = unixMillis;
@@ -77,7 +77,8 @@ final class Auditor {
             String worker = next.get();
             List<String> models = withoutIt(state, serving, worker);
             if (models.isEmpty()) {
-                suspicions.heard(worker, new Finding.Open("nobody else holds its blocks"));
+                suspicions.heard(
+                        worker, new TrialResult.Inconclusive("nobody else holds its blocks"));
             } else {
                 audit(state, worker, models.get(random.nextInt(models.size())));
                 return;
@@ -103,17 +104,17 @@ final class Auditor {
     }
 
     private void audit(PoolState state, String worker, String modelId) throws InterruptedException {
-        Finding finding = Trial.of(asker, writer.write(modelId), worker);
+        TrialResult finding = AuditTrial.of(asker, writer.write(modelId), worker);
         suspicions.heard(worker, finding);
         counts.heard(worker, finding);
         LOG.debug("audit of {}: {}", worker, finding);
-        Standing standing = suspicions.of(worker);
+        Score standing = suspicions.of(worker);
         if (standing.guilty()) {
             exclude(state, worker, standing);
         }
     }
 
-    private void exclude(PoolState state, String worker, Standing standing) {
+    private void exclude(PoolState state, String worker, Score standing) {
         String reason =
                 "in %d of %d trials it gave other answers than two chains of workers that agreed; its memory, processor or graphics card may be faulty"
                         .formatted(standing.lost(), standing.tried());

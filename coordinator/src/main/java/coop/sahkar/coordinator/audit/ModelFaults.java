@@ -39,7 +39,7 @@ public final class ModelFaults implements AutoCloseable {
     }
 
     /** Starts probing failing models through {@code asker}. */
-    public void start(Asker asker) {
+    public void start(ProbeRunner asker) {
         var _ =
                 thread.scheduleWithFixedDelay(
                         () -> probe(asker),
@@ -67,12 +67,13 @@ public final class ModelFaults implements AutoCloseable {
         return causes.getOrDefault(modelId, "");
     }
 
-    private void probe(Asker asker) {
+    private void probe(ProbeRunner asker) {
         try {
             causes.keySet().removeIf(published.negate());
             for (String modelId : causes.keySet()) {
-                Question probe = new Question(modelId, PROBE_PROMPT, false, PROBE_TOKENS, 0);
-                if (asker.ask(probe, List.of(), List.of()) instanceof Reply.Answer) {
+                ProbeRequest probe =
+                        new ProbeRequest(modelId, PROBE_PROMPT, false, PROBE_TOKENS, 0);
+                if (asker.ask(probe, List.of(), List.of()) instanceof ProbeResult.Completed) {
                     clear(modelId);
                 }
             }

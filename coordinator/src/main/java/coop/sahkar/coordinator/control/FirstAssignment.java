@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.placement.PlacementDecision;
+import coop.sahkar.coordinator.placement.PlacementController;
 
 /**
  * When a worker that was just let in is told that it is to hold nothing. One that was away for
@@ -10,7 +10,7 @@ import coop.sahkar.coordinator.placement.PlacementDecision;
  */
 public final class FirstAssignment {
     /** Time to plan and to adopt a plan. */
-    public static final int HELD_MILLIS = 2 * PlacementDecision.PATIENCE_MILLIS;
+    public static final int HELD_MILLIS = 2 * PlacementController.PATIENCE_MILLIS;
 
     private FirstAssignment() {}
 

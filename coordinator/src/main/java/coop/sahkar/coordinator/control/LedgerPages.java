@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.state.PoolState;
-import coop.sahkar.governance.ledger.Account;
+import coop.sahkar.governance.ledger.CreditAccount;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.ledger.LedgerPolicy;
 import coop.sahkar.governance.ledger.Posting;
@@ -36,7 +36,7 @@ public final class LedgerPages {
     public void forEach(Consumer<LedgerPart> out) {
         LedgerPart.Builder part = LedgerPart.newBuilder().setHead(head());
         SortedMap<String, List<String>> earners = earners();
-        for (Map.Entry<String, Account> entry : ledger.accounts().entrySet()) {
+        for (Map.Entry<String, CreditAccount> entry : ledger.accounts().entrySet()) {
             String name = entry.getKey();
             if (wanted(name)) {
                 List<String> workers = earners.getOrDefault(name, List.of());
@@ -67,7 +67,9 @@ public final class LedgerPages {
                 .setAtMillis(ledger.atMillis())
                 .setSumMicros(ledger.sumMicros())
                 .setEarnedMicros(
-                        ledger.accounts().values().stream().mapToLong(Account::earnedMicros).sum())
+                        ledger.accounts().values().stream()
+                                .mapToLong(CreditAccount::earnedMicros)
+                                .sum())
                 .setAccounts(ledger.accounts().size())
                 .setPromptPriceMicros(policy.promptPriceMicros())
                 .setAnswerPriceMicros(policy.answerPriceMicros())
@@ -83,7 +85,7 @@ public final class LedgerPages {
         return earners;
     }
 
-    private LedgerAccount account(String name, Account account, List<String> workers) {
+    private LedgerAccount account(String name, CreditAccount account, List<String> workers) {
         return LedgerAccount.newBuilder()
                 .setName(name)
                 .setBalanceMicros(account.balanceMicros())

@@ -2,9 +2,9 @@ package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.limits.Budget;
 import coop.sahkar.coordinator.limits.Limit;
+import coop.sahkar.coordinator.limits.LimitDecision;
+import coop.sahkar.coordinator.limits.QuotaRequest;
 import coop.sahkar.coordinator.limits.Settlement;
-import coop.sahkar.coordinator.limits.Verdict;
-import coop.sahkar.coordinator.limits.Wish;
 import coop.sahkar.proto.v1.BudgetMessage;
 import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.SettleRequest;
@@ -18,7 +18,7 @@ final class LimitsAdapter {
 
     private LimitsAdapter() {}
 
-    static TakeRequest write(Wish wish, CoordinatorPass pass) {
+    static TakeRequest write(QuotaRequest wish, CoordinatorPass pass) {
         return TakeRequest.newBuilder()
                 .setPass(pass)
                 .setId(wish.id())
@@ -28,8 +28,8 @@ final class LimitsAdapter {
                 .build();
     }
 
-    static Wish read(TakeRequest r) {
-        return new Wish(
+    static QuotaRequest read(TakeRequest r) {
+        return new QuotaRequest(
                 id(r.getId()),
                 id(r.getAccount()),
                 Math.max(0, r.getSessions()),
@@ -51,13 +51,13 @@ final class LimitsAdapter {
                 id(r.getId()), id(r.getAccount()), r.getCounts(), Math.max(0, r.getTokens()));
     }
 
-    static TakeReply write(Verdict verdict) {
+    static TakeReply write(LimitDecision verdict) {
         TakeReply.Builder reply =
                 TakeReply.newBuilder()
                         .setLeads(true)
                         .setRequests(write(verdict.requests()))
                         .setTokens(write(verdict.tokens()));
-        if (verdict instanceof Verdict.Refused refused) {
+        if (verdict instanceof LimitDecision.Refused refused) {
             int limit =
                     switch (refused.limit()) {
                         case REQUESTS_PER_MINUTE -> 1;
@@ -70,11 +70,11 @@ final class LimitsAdapter {
         return reply.build();
     }
 
-    static Verdict read(TakeReply r) {
+    static LimitDecision read(TakeReply r) {
         Budget requests = read(r.getRequests());
         Budget tokens = read(r.getTokens());
         return switch (r.getRefusedBy()) {
-            case 0 -> new Verdict.Granted(requests, tokens);
+            case 0 -> new LimitDecision.Granted(requests, tokens);
             case 2 -> refused(Limit.TOKENS_PER_MINUTE, r, requests, tokens);
             case 3 -> refused(Limit.TOKENS_PER_DAY, r, requests, tokens);
             case 4 -> refused(Limit.CONCURRENT_SESSIONS, r, requests, tokens);
@@ -82,8 +82,8 @@ final class LimitsAdapter {
         };
     }
 
-    private static Verdict refused(Limit limit, TakeReply r, Budget requests, Budget tokens) {
-        return new Verdict.Refused(limit, r.getRetryAfterMillis(), requests, tokens);
+    private static LimitDecision refused(Limit limit, TakeReply r, Budget requests, Budget tokens) {
+        return new LimitDecision.Refused(limit, r.getRetryAfterMillis(), requests, tokens);
     }
 
     private static BudgetMessage write(Budget budget) {

@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.limits.LocalAllowances;
+import coop.sahkar.coordinator.limits.LocalAccountLimiter;
+import coop.sahkar.coordinator.limits.QuotaRequest;
 import coop.sahkar.coordinator.limits.Settlement;
-import coop.sahkar.coordinator.limits.Wish;
 import coop.sahkar.coordinator.state.ReplicatedLog;
 import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.LimitsGrpc;
@@ -16,10 +16,10 @@ import io.grpc.stub.StreamObserver;
 /** What this coordinator counts, for the other coordinators while it leads. */
 final class LimitsService extends LimitsGrpc.LimitsImplBase {
     private final ReplicatedLog log;
-    private final LocalAllowances own;
+    private final LocalAccountLimiter own;
     private final CoordinatorPasses passes;
 
-    LimitsService(ReplicatedLog log, LocalAllowances own, CoordinatorPasses passes) {
+    LimitsService(ReplicatedLog log, LocalAccountLimiter own, CoordinatorPasses passes) {
         this.log = log;
         this.own = own;
         this.passes = passes;
@@ -31,7 +31,7 @@ final class LimitsService extends LimitsGrpc.LimitsImplBase {
                 request.getPass(),
                 out,
                 () -> {
-                    Wish wish = LimitsAdapter.read(request);
+                    QuotaRequest wish = LimitsAdapter.read(request);
                     return log.leads()
                             ? LimitsAdapter.write(own.decide(wish))
                             : TakeReply.getDefaultInstance();
@@ -50,11 +50,11 @@ final class LimitsService extends LimitsGrpc.LimitsImplBase {
                 });
     }
 
-    private interface Work<T> {
+    private interface Handler<T> {
         T done();
     }
 
-    private <T> void answer(CoordinatorPass pass, StreamObserver<T> out, Work<T> work) {
+    private <T> void answer(CoordinatorPass pass, StreamObserver<T> out, Handler<T> work) {
         if (!passes.good(pass)) {
             out.onError(
                     Status.PERMISSION_DENIED

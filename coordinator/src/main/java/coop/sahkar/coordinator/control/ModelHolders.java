@@ -18,10 +18,10 @@ import org.jspecify.annotations.Nullable;
  * so that an assignment to each of them does not take a pass of its own.
  */
 final class ModelHolders {
-    private final Map<String, Parts> models = new HashMap<>();
+    private final Map<String, Holdings> models = new HashMap<>();
 
     /** Of one model. */
-    private static final class Parts {
+    private static final class Holdings {
         final List<WorkerPresence> workers = new ArrayList<>();
 
         /** By block: a worker with a copy on its disk. */
@@ -30,7 +30,7 @@ final class ModelHolders {
         /** By block: whether another worker has one, too. */
         final boolean[] others;
 
-        Parts(int blocks) {
+        Holdings(int blocks) {
             holder = new String[blocks];
             others = new boolean[blocks];
         }
@@ -53,17 +53,17 @@ final class ModelHolders {
     /** Looks at what the workers report of the models of the pool. */
     ModelHolders(PoolState state, Collection<WorkerPresence> workers) {
         for (ModelRecord model : state.models().values()) {
-            models.put(model.id(), new Parts(model.manifest().blockCount()));
+            models.put(model.id(), new Holdings(model.manifest().blockCount()));
         }
         for (WorkerPresence worker : workers) {
             for (ShardStatus shard : worker.shards()) {
-                Parts parts = models.get(shard.modelId());
+                Holdings parts = models.get(shard.modelId());
                 if (parts != null && shard.serving()) {
                     parts.has(worker);
                 }
             }
             for (HeldShard held : worker.held()) {
-                Parts parts = models.get(held.modelId());
+                Holdings parts = models.get(held.modelId());
                 if (parts != null) {
                     parts.has(worker);
                     parts.onDisk(worker.workerId(), held.span());
@@ -74,13 +74,13 @@ final class ModelHolders {
 
     /** Workers with any part of a model, by id. */
     List<WorkerPresence> of(String modelId) {
-        Parts parts = models.get(modelId);
+        Holdings parts = models.get(modelId);
         return parts == null ? List.of() : parts.workers;
     }
 
     /** Whether a shard on a worker's disk has blocks that lie on nobody else's. */
     boolean isLastCopy(HeldShard held) {
-        Parts parts = models.get(held.modelId());
+        Holdings parts = models.get(held.modelId());
         if (parts != null) {
             int end = Math.min(held.span().end(), parts.others.length);
             for (int block = held.span().first(); block < end; block++) {

@@ -37,14 +37,14 @@ public final class ModelsService extends ModelsGrpc.ModelsImplBase implements Au
     private static final Logger LOG = LoggerFactory.getLogger(ModelsService.class);
 
     private final ReplicatedLog log;
-    private final PoolLook look;
+    private final PoolStatusView look;
     private final LongSupplier unixMillis;
     private final ExecutorService calls = Executors.newVirtualThreadPerTaskExecutor();
 
     /**
      * @param unixMillis the time that publications are dated with
      */
-    public ModelsService(ReplicatedLog log, PoolLook look, LongSupplier unixMillis) {
+    public ModelsService(ReplicatedLog log, PoolStatusView look, LongSupplier unixMillis) {
         this.log = log;
         this.look = look;
         this.unixMillis = unixMillis;

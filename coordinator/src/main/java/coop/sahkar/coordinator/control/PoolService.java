@@ -8,10 +8,10 @@ import io.grpc.stub.StreamObserver;
 
 /** Tells people how the pool fares. */
 public final class PoolService extends PoolGrpc.PoolImplBase {
-    private final PoolLook look;
+    private final PoolStatusView look;
     private final Time time;
 
-    public PoolService(PoolLook look, Time time) {
+    public PoolService(PoolStatusView look, Time time) {
         this.look = look;
         this.time = time;
     }

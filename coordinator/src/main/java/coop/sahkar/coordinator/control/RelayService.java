@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.control;
 
 import com.google.protobuf.ByteString;
-import coop.sahkar.coordinator.liveness.Attendance;
-import coop.sahkar.coordinator.relay.RelayDesk;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.relay.RelayManager;
 import coop.sahkar.coordinator.relay.RelayRules;
 import coop.sahkar.coordinator.relay.RelayTokens;
 import coop.sahkar.coordinator.state.PoolView;
@@ -27,9 +27,9 @@ import org.slf4j.LoggerFactory;
 public final class RelayService extends RelayGrpc.RelayImplBase {
     private static final Logger LOG = LoggerFactory.getLogger(RelayService.class);
 
-    private final RelayDesk desk;
+    private final RelayManager desk;
     private final RelayTokens tokens;
-    private final Attendance attendance;
+    private final Liveness attendance;
     private final PoolView pool;
     private final LongSupplier unixMillis;
 
@@ -37,9 +37,9 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
      * @param unixMillis the time that tickets expire by
      */
     public RelayService(
-            RelayDesk desk,
+            RelayManager desk,
             RelayTokens tokens,
-            Attendance attendance,
+            Liveness attendance,
             PoolView pool,
             LongSupplier unixMillis) {
         this.desk = desk;
@@ -49,7 +49,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         this.unixMillis = unixMillis;
     }
 
-    RelayDesk desk() {
+    RelayManager desk() {
         return desk;
     }
 
@@ -57,7 +57,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
     public void attach(RelayAttachRequest request, StreamObserver<RelayCall> out) {
         ServerCallStreamObserver<RelayCall> stream = (ServerCallStreamObserver<RelayCall>) out;
         String workerId = request.getWorkerId();
-        Calls calls = new Calls(stream);
+        CallNotifier calls = new CallNotifier(stream);
         stream.setOnCancelHandler(() -> desk.detach(workerId, calls));
         Optional<Problem> refused =
                 stranger(workerId, request.getToken()).or(() -> desk.attach(workerId, calls));
@@ -69,7 +69,7 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
 
     @Override
     public StreamObserver<RelayChunk> carry(StreamObserver<RelayChunk> out) {
-        CarriedEnd end = new CarriedEnd(this, (ServerCallStreamObserver<RelayChunk>) out);
+        GrpcTunnelEnd end = new GrpcTunnelEnd(this, (ServerCallStreamObserver<RelayChunk>) out);
         end.begin();
         return end;
     }
@@ -96,7 +96,8 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
         String target = dial.getTargetId();
         if (!dial.hasTicket()) {
             boolean fetches =
-                    new Assignments(pool.state(), attendance.now()).namesRelayed(caller, target);
+                    new AssignmentBuilder(pool.state(), attendance.now())
+                            .namesRelayed(caller, target);
             return RelayRules.callWithoutTicket(caller, target, fetches);
         }
         return switch (Tickets.open(
@@ -128,7 +129,8 @@ public final class RelayService extends RelayGrpc.RelayImplBase {
     }
 
     /** Announces calls to one worker. */
-    private record Calls(ServerCallStreamObserver<RelayCall> stream) implements RelayDesk.Line {
+    private record CallNotifier(ServerCallStreamObserver<RelayCall> stream)
+            implements RelayManager.CallChannel {
         @Override
         public void announce(long call) {
             tell(() -> stream.onNext(RelayCall.newBuilder().setCall(call).build()));

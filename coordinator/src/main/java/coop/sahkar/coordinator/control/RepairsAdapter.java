@@ -29,7 +29,7 @@ final class RepairsAdapter {
                 .build();
     }
 
-    private static RepairStage stage(RepairLog.Stage stage) {
+    private static RepairStage stage(RepairLog.Status stage) {
         return switch (stage) {
             case RUNNING -> RepairStage.REPAIR_STAGE_RUNNING;
             case FINISHED -> RepairStage.REPAIR_STAGE_FINISHED;

@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.routing.Prospect;
-import coop.sahkar.coordinator.routing.RepairDesk;
-import coop.sahkar.coordinator.routing.RepairWish;
-import coop.sahkar.coordinator.routing.Repairs;
-import coop.sahkar.coordinator.routing.RouteAnswer;
+import coop.sahkar.coordinator.routing.RepairQuery;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteOutlook;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
@@ -28,14 +28,14 @@ import org.slf4j.LoggerFactory;
 public final class RoutesService extends RoutesGrpc.RoutesImplBase {
     private static final Logger LOG = LoggerFactory.getLogger(RoutesService.class);
 
-    private final KnownTickets tickets;
-    private final RepairDesk repairs;
-    private final Repairs log;
+    private final TicketVerifier tickets;
+    private final RouteRepairer repairs;
+    private final RepairTracker log;
 
     /**
      * @param log is told of every repair
      */
-    public RoutesService(KnownTickets tickets, RepairDesk repairs, Repairs log) {
+    public RoutesService(TicketVerifier tickets, RouteRepairer repairs, RepairTracker log) {
         this.tickets = tickets;
         this.repairs = repairs;
         this.log = log;
@@ -74,14 +74,14 @@ public final class RoutesService extends RoutesGrpc.RoutesImplBase {
         int epoch = current.epoch() + 1;
         log.begun(current.session(), current.modelId(), epoch, List.copyOf(lost), why.message());
         return switch (repairs.repair(
-                new RepairWish(current, lost, epoch, RepairWish.Head.STAYS))) {
-            case RouteAnswer.Found(var route) ->
+                new RepairQuery(current, lost, epoch, RepairQuery.HeadPolicy.STAYS))) {
+            case RouteResult.Found(var route) ->
                     RepairReply.newBuilder().setNext(Tickets.toWire(route.ticket())).build();
-            case RouteAnswer.None(Problem problem, Prospect prospect) -> {
+            case RouteResult.NoRoute(Problem problem, RouteOutlook prospect) -> {
                 log.noRoute(current.session(), epoch, problem.message());
                 yield RepairReply.newBuilder()
                         .setRefused(Wire.toWire(problem))
-                        .setAnotherHead(prospect == Prospect.ANOTHER_HEAD)
+                        .setAnotherHead(prospect == RouteOutlook.ANOTHER_HEAD)
                         .build();
             }
         };

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.control;
 
 import coop.sahkar.coordinator.CoordinatorException;
-import coop.sahkar.coordinator.routing.TicketSeal;
+import coop.sahkar.coordinator.routing.TicketSealer;
 import coop.sahkar.coordinator.state.Encoded;
 import coop.sahkar.coordinator.state.TicketKeyRecord;
 import coop.sahkar.proto.SealedTicket;
@@ -29,7 +29,7 @@ import java.util.HexFormat;
  * directory, readable by its owner only; never leaves it. The public half goes into the replicated
  * state, so that workers accept the tickets of every coordinator.
  */
-public final class TicketSigner implements TicketSeal {
+public final class TicketSigner implements TicketSealer {
     private static final String ALGORITHM = "Ed25519";
     private static final int KEY_ID_BYTES = 8;
     private static final int MAX_KEY_FILE_BYTES = 1024;

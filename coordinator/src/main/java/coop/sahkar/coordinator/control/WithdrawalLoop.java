@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.liveness.Attendance;
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.state.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.PoolState;
@@ -23,7 +23,7 @@ public final class WithdrawalLoop implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(WithdrawalLoop.class);
 
     private final ReplicatedLog log;
-    private final Attendance attendance;
+    private final Liveness attendance;
     private final LongSupplier unixMillis;
     private final LeaderLoop loop;
 
@@ -31,7 +31,7 @@ public final class WithdrawalLoop implements AutoCloseable {
      * @param unixMillis the time that notices are given by
      */
     public WithdrawalLoop(
-            ReplicatedLog log, Attendance attendance, LongSupplier unixMillis, Time time) {
+            ReplicatedLog log, Liveness attendance, LongSupplier unixMillis, Time time) {
         this.log = log;
         this.attendance = attendance;
         this.unixMillis = unixMillis;

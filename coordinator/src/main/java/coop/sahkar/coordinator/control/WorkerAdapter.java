@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.control;
 
-import coop.sahkar.coordinator.liveness.CardMemory;
+import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
@@ -76,11 +76,11 @@ final class WorkerAdapter {
     }
 
     /** What it lends on graphics cards. */
-    static CardMemory cards(WorkerReport report) {
+    static GpuMemory cards(WorkerReport report) {
         boolean any = report.getCardBytes() > 0 && report.getCardBytesPerSecond() > 0;
         return any
-                ? new CardMemory(report.getCardBytes(), report.getCardBytesPerSecond())
-                : CardMemory.NONE;
+                ? new GpuMemory(report.getCardBytes(), report.getCardBytesPerSecond())
+                : GpuMemory.NONE;
     }
 
     /**
@@ -124,14 +124,14 @@ final class WorkerAdapter {
                 atLeastZero(shard.getQueuedRows()),
                 atLeastZero(shard.getDecodeMicros()),
                 shard.getRowsComputed(),
-                new ShardStatus.Pace(
+                new ShardStatus.TokenTimings(
                         atLeastZero(shard.getLoneDecodeMicros()),
                         atLeastZero(shard.getLoneTokenMicros()),
                         atLeastZero(shard.getLoneOutsideMicros()),
                         atLeastZero(shard.getInnerHopMicros())),
-                new ShardStatus.Mending(
+                new ShardStatus.RepairStats(
                         shard.getRepairs(), shard.getReopened(), shard.getRowsAgain()),
-                new ShardStatus.Resting(
+                new ShardStatus.PrefixCacheStats(
                         atLeastZero(shard.getResting()),
                         atLeastZero(shard.getRestingCells()),
                         shard.getRowsReused()),

@@ -41,10 +41,10 @@ final class AdmissionQueue<T> {
     private static final long LONGEST_STRIDE = 1L << 20;
 
     private final ToIntFunction<String> weights;
-    private final SortedMap<String, Turn<T>> byAccount = new TreeMap<>();
-    private final TreeSet<Turn<T>> byPlace =
+    private final SortedMap<String, AccountQueue<T>> byAccount = new TreeMap<>();
+    private final TreeSet<AccountQueue<T>> byPlace =
             new TreeSet<>(
-                    Comparator.comparingLong((Turn<T> turn) -> turn.place)
+                    Comparator.comparingLong((AccountQueue<T> turn) -> turn.place)
                             .thenComparingLong(turn -> turn.arrival));
     private final Deque<Long> servedMillis = new ArrayDeque<>();
     private long servedPlace;
@@ -61,13 +61,13 @@ final class AdmissionQueue<T> {
     record Waiter<T>(T who, String account, String model, long sinceMillis) {}
 
     /** One account's requests, and its place among the accounts. */
-    private static final class Turn<T> {
+    private static final class AccountQueue<T> {
         private final String account;
         private final Deque<Waiter<T>> waiters = new ArrayDeque<>();
         private final long place;
         private final long arrival;
 
-        Turn(String account, long place, long arrival) {
+        AccountQueue(String account, long place, long arrival) {
             this.account = account;
             this.place = place;
             this.arrival = arrival;
@@ -93,18 +93,18 @@ final class AdmissionQueue<T> {
         size++;
     }
 
-    private Turn<T> turn(String account) {
-        Turn<T> turn = byAccount.get(account);
+    private AccountQueue<T> turn(String account) {
+        AccountQueue<T> turn = byAccount.get(account);
         if (turn == null) {
             long stride = LONGEST_STRIDE / Math.max(1, weights.applyAsInt(account));
-            turn = new Turn<>(account, servedPlace + stride, arrivals++);
+            turn = new AccountQueue<>(account, servedPlace + stride, arrivals++);
             byAccount.put(account, turn);
             byPlace.add(turn);
         }
         return turn;
     }
 
-    private void forget(Turn<T> turn) {
+    private void forget(AccountQueue<T> turn) {
         byAccount.remove(turn.account);
         byPlace.remove(turn);
     }
@@ -112,7 +112,7 @@ final class AdmissionQueue<T> {
     /** Whether the queue, or the account's part of it, is longer than it may be. */
     boolean tooLong(String account, int most) {
         int share = (most + SHARES - 1) / SHARES;
-        Turn<T> own = byAccount.get(account);
+        AccountQueue<T> own = byAccount.get(account);
         return size > most || (own != null && own.waiters.size() > share);
     }
 
@@ -122,7 +122,7 @@ final class AdmissionQueue<T> {
      * @param full models that have no room
      */
     Optional<Waiter<T>> next(Set<String> full) {
-        for (Turn<T> turn : byPlace) {
+        for (AccountQueue<T> turn : byPlace) {
             for (Waiter<T> waiter : turn.waiters) {
                 if (!full.contains(waiter.model())) {
                     return Optional.of(waiter);
@@ -134,7 +134,7 @@ final class AdmissionQueue<T> {
 
     /** It was its turn and it got room: its account goes back by its stride. */
     void served(Waiter<T> waiter, long nowMillis) {
-        @Nullable Turn<T> turn = byAccount.get(waiter.account());
+        @Nullable AccountQueue<T> turn = byAccount.get(waiter.account());
         if (turn == null || !turn.waiters.remove(waiter)) {
             throw new IllegalStateException("somebody was served who does not wait");
         }
@@ -153,8 +153,8 @@ final class AdmissionQueue<T> {
     /** Takes everybody out for whom this holds, longest waiting of each account first. */
     List<Waiter<T>> removeIf(Predicate<Waiter<T>> leaves) {
         List<Waiter<T>> left = new ArrayList<>();
-        for (Iterator<Turn<T>> turns = byPlace.iterator(); turns.hasNext(); ) {
-            Turn<T> turn = turns.next();
+        for (Iterator<AccountQueue<T>> turns = byPlace.iterator(); turns.hasNext(); ) {
+            AccountQueue<T> turn = turns.next();
             turn.waiters.stream().filter(leaves).forEach(left::add);
             turn.waiters.removeIf(leaves);
             if (turn.waiters.isEmpty()) {
@@ -182,7 +182,7 @@ final class AdmissionQueue<T> {
      * 0 if he does not wait.
      */
     int place(Predicate<Waiter<T>> wanted) {
-        for (Turn<T> own : byPlace) {
+        for (AccountQueue<T> own : byPlace) {
             int rounds = 0;
             for (Waiter<T> waiter : own.waiters) {
                 if (wanted.test(waiter)) {
@@ -195,10 +195,10 @@ final class AdmissionQueue<T> {
     }
 
     /** Requests of others whose turn comes before one that is behind so many of its account. */
-    private int ahead(Turn<T> own, int rounds) {
+    private int ahead(AccountQueue<T> own, int rounds) {
         int ahead = 0;
         boolean earlier = true;
-        for (Turn<T> turn : byPlace) {
+        for (AccountQueue<T> turn : byPlace) {
             if (turn == own) {
                 earlier = false;
             } else {

@@ -37,7 +37,7 @@ final class AnthropicBlocks {
     }
 
     /** The answer goes on; gives the events that say so. */
-    List<ObjectNode> take(AnswerReader.More more) {
+    List<ObjectNode> take(OutputParser.Chunk more) {
         List<ObjectNode> events = new ArrayList<>();
         if (thinking && !more.thought().isEmpty()) {
             think(more.thought(), events);
@@ -149,7 +149,7 @@ final class AnthropicBlocks {
     private static ObjectNode input(String arguments) {
         try {
             return Json.object(arguments.getBytes(StandardCharsets.UTF_8));
-        } catch (RefusedRequest malformed) {
+        } catch (InvalidRequestException malformed) {
             return Json.object();
         }
     }

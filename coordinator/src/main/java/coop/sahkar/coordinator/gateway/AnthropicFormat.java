@@ -15,11 +15,11 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
 /** Answers as Anthropic's Messages API writes them; streams are events with names. One choice. */
-final class AnthropicFormat implements AnswerFormat {
+final class AnthropicFormat implements ApiFormat {
     private final String name;
     private final AnthropicBlocks blocks;
     private final @Nullable CallRules rules;
-    private @Nullable AnswerReader reader;
+    private @Nullable OutputParser reader;
     private @Nullable Started started;
     private String model;
     private boolean told;
@@ -41,7 +41,7 @@ final class AnthropicFormat implements AnswerFormat {
     public void started(Started start) {
         started = start;
         model = start.getModelId();
-        reader = reader == null ? AnswerReader.of(start, rules) : reader;
+        reader = reader == null ? OutputParser.of(start, rules) : reader;
     }
 
     @Override
@@ -73,7 +73,7 @@ final class AnthropicFormat implements AnswerFormat {
     @Override
     public List<HttpData> piece(int choice, Delta delta) {
         List<HttpData> events = new ArrayList<>(opening(choice));
-        blocks.take(AnswerReader.more(reader, delta.getText()))
+        blocks.take(OutputParser.more(reader, delta.getText()))
                 .forEach(event -> events.add(event(event)));
         return events;
     }
@@ -111,7 +111,7 @@ final class AnthropicFormat implements AnswerFormat {
 
     @Override
     public HttpData whole(List<Choice> choices, Finished total) {
-        blocks.take(AnswerReader.more(reader, choices.getFirst().text()));
+        blocks.take(OutputParser.more(reader, choices.getFirst().text()));
         end();
         ObjectNode message = end(message(), total);
         message.set("content", blocks.content());

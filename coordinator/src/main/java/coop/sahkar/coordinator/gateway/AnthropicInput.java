@@ -42,7 +42,7 @@ final class AnthropicInput {
                 add(text(system.get(i), "system[" + i + "]", true), texts);
             }
         } else {
-            add(Fields.text(system, "system"), texts);
+            add(JsonFields.text(system, "system"), texts);
         }
         flush("system", texts);
     }

@@ -25,13 +25,13 @@ final class AnthropicRequests {
     /**
      * Reads a request.
      *
-     * @throws RefusedRequest for the first fault found
+     * @throws InvalidRequestException for the first fault found
      */
-    static OpenAiRequest read(Fields asked, String requestId, long drawnSeed) {
+    static OpenAiRequest read(JsonFields asked, String requestId, long drawnSeed) {
         for (String name : List.of("mcp_servers", "container")) {
             JsonNode value = asked.get(name);
             if (value != null && !(value.isArray() && value.isEmpty())) {
-                throw new RefusedRequest(name, name + " is not supported; leave it out.");
+                throw new InvalidRequestException(name, name + " is not supported; leave it out.");
             }
         }
         List<String> hints = new ArrayList<>(HINTS.stream().filter(asked::has).toList());
@@ -54,36 +54,36 @@ final class AnthropicRequests {
         }
         writeChoice(asked.inner("tool_choice"), chat);
         writeForm(asked, chat);
-        BegunAnswer.expect(chat);
+        AssistantPrefill.expect(chat);
         if (thinks(asked)) {
             hints.add("thinking");
         }
         chat.put("enable_thinking", thinks(asked));
-        Fields config = asked.inner("output_config");
+        JsonFields config = asked.inner("output_config");
         if (config != null && config.has("effort")) {
             chat.set("reasoning_effort", config.get("effort"));
             hints.add("output_config");
         }
         try {
             OpenAiRequest request =
-                    OpenAiRequest.checked(new Fields(chat), true, requestId, drawnSeed);
+                    OpenAiRequest.checked(new JsonFields(chat), true, requestId, drawnSeed);
             if (request.adjusted().contains(ResponseFormat.FIELD)) {
                 hints.addAll(List.of("output_config", "output_format"));
             }
             return request.adjusting(hints).tellingOf(asked::has);
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             throw renamed(refused.problem());
         }
     }
 
     /** Whether thoughts are asked for. */
-    static boolean thinks(Fields asked) {
-        Fields thinking = asked.inner("thinking");
+    static boolean thinks(JsonFields asked) {
+        JsonFields thinking = asked.inner("thinking");
         return thinking != null && !"disabled".equals(thinking.text("type"));
     }
 
     /** Faults are named as the caller's fields are. */
-    private static RefusedRequest renamed(Problem problem) {
+    private static InvalidRequestException renamed(Problem problem) {
         String field = problem.field();
         String name =
                 field.replaceFirst("^response_format\\.json_schema", "output_config.format")
@@ -93,8 +93,8 @@ final class AnthropicRequests {
                         .replaceFirst("^(tools\\[\\d+])\\.function", "$1")
                         .replaceFirst("^stop$", "stop_sequences");
         return field.isEmpty()
-                ? new RefusedRequest(problem)
-                : new RefusedRequest(name, problem.message().replace(field, name));
+                ? new InvalidRequestException(problem)
+                : new InvalidRequestException(name, problem.message().replace(field, name));
     }
 
     private static void writeStops(@Nullable JsonNode stops, ObjectNode chat) {
@@ -102,7 +102,8 @@ final class AnthropicRequests {
             return;
         }
         if (!stops.isArray()) {
-            throw new RefusedRequest("stop_sequences", "stop_sequences must be an array of texts.");
+            throw new InvalidRequestException(
+                    "stop_sequences", "stop_sequences must be an array of texts.");
         }
         chat.set("stop", stops);
     }
@@ -113,7 +114,7 @@ final class AnthropicRequests {
             return false;
         }
         if (!tools.isArray()) {
-            throw new RefusedRequest("tools", "tools must be an array.");
+            throw new InvalidRequestException("tools", "tools must be an array.");
         }
         Predicate<JsonNode> ours =
                 tool -> tool.isObject() && tool.path("type").asString("custom").equals("custom");
@@ -121,7 +122,7 @@ final class AnthropicRequests {
         int left = 0;
         for (JsonNode tool : tools) {
             if (!tool.isObject()) {
-                throw new RefusedRequest("tools", "tools must hold objects with a name.");
+                throw new InvalidRequestException("tools", "tools must hold objects with a name.");
             }
             if (ours.test(tool)) {
                 ObjectNode function =
@@ -137,7 +138,7 @@ final class AnthropicRequests {
         return left > 0;
     }
 
-    private static void writeChoice(@Nullable Fields choice, ObjectNode chat) {
+    private static void writeChoice(@Nullable JsonFields choice, ObjectNode chat) {
         if (choice == null) {
             return;
         }
@@ -154,16 +155,16 @@ final class AnthropicRequests {
                             .putObject("function")
                             .set("name", choice.get("name"));
             default ->
-                    throw new RefusedRequest(
+                    throw new InvalidRequestException(
                             "tool_choice.type",
                             "tool_choice.type must be auto, any, tool or none.");
         }
     }
 
     /** The form of the answer, where it was at first and where it is now. */
-    private static void writeForm(Fields asked, ObjectNode chat) {
-        Fields config = asked.inner("output_config");
-        Fields format = config == null ? null : config.inner("format");
+    private static void writeForm(JsonFields asked, ObjectNode chat) {
+        JsonFields config = asked.inner("output_config");
+        JsonFields format = config == null ? null : config.inner("format");
         if (format == null) {
             format = asked.inner("output_format");
         }

@@ -12,9 +12,9 @@ final class AnthropicService extends JsonService {
     private static final int NAME_BYTES = 12;
 
     private final SecureRandom random = new SecureRandom();
-    private final Answering answering;
+    private final CompletionDispatcher answering;
 
-    AnthropicService(Answering answering) {
+    AnthropicService(CompletionDispatcher answering) {
         this.answering = answering;
     }
 
@@ -23,7 +23,7 @@ final class AnthropicService extends JsonService {
         return read(answering.runner().models().asked(whole.content().array()), context).generate();
     }
 
-    private OpenAiRequest read(Fields fields, ServiceRequestContext context) {
+    private OpenAiRequest read(JsonFields fields, ServiceRequestContext context) {
         return AnthropicRequests.read(
                 fields, RequestIds.of(context), random.nextLong(1, Long.MAX_VALUE));
     }
@@ -31,7 +31,7 @@ final class AnthropicService extends JsonService {
     @Override
     HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
         try {
-            Fields fields = answering.runner().models().asked(whole.content().array());
+            JsonFields fields = answering.runner().models().asked(whole.content().array());
             OpenAiRequest request = read(fields, context);
             byte[] name = new byte[NAME_BYTES];
             random.nextBytes(name);
@@ -42,8 +42,8 @@ final class AnthropicService extends JsonService {
                             request.generate().getModel(),
                             request.calls(),
                             AnthropicRequests.thinks(fields)),
-                    Accounts.of(context));
-        } catch (RefusedRequest refused) {
+                    Callers.of(context));
+        } catch (InvalidRequestException refused) {
             return AnthropicErrors.response(refused.problem());
         }
     }

@@ -30,7 +30,7 @@ final class ApiPaths {
                     "/apply-template",
                     "/completion",
                     "/embedding",
-                    LlamaService.INFILL,
+                    LlamaServerService.INFILL,
                     "/props");
 
     private ApiPaths() {}

@@ -3,9 +3,9 @@ package coop.sahkar.coordinator.gateway;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
-import coop.sahkar.coordinator.accounts.AccountDesk;
+import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.gateway.DeskService.Asked;
+import coop.sahkar.coordinator.gateway.AdminEndpoint.AdminRequest;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.proto.v1.PolicySetting;
@@ -21,13 +21,13 @@ import tools.jackson.databind.node.ObjectNode;
 final class AssemblyRoutes {
     private static final int INVITED_MINUTES = 60;
 
-    private final AccountDesk desk;
+    private final AccountService desk;
     private final IntFunction<String> invitation;
 
     /**
      * @param invitation a token for one worker, good for so many minutes
      */
-    AssemblyRoutes(AccountDesk desk, IntFunction<String> invitation) {
+    AssemblyRoutes(AccountService desk, IntFunction<String> invitation) {
         this.desk = desk;
         this.invitation = invitation;
     }
@@ -36,17 +36,18 @@ final class AssemblyRoutes {
     Map<String, HttpService> services() {
         return Map.of(
                 "/v1/account",
-                new DeskService(Map.of(HttpMethod.GET, this::account)),
+                new AdminEndpoint(Map.of(HttpMethod.GET, this::account)),
                 "/v1/join-tokens",
-                new DeskService(Map.of(HttpMethod.POST, this::invite)),
+                new AdminEndpoint(Map.of(HttpMethod.POST, this::invite)),
                 "/v1/proposals",
-                new DeskService(Map.of(HttpMethod.GET, this::list, HttpMethod.POST, this::propose)),
+                new AdminEndpoint(
+                        Map.of(HttpMethod.GET, this::list, HttpMethod.POST, this::propose)),
                 "/v1/proposals/{id}/vote",
-                new DeskService(Map.of(HttpMethod.POST, this::vote)));
+                new AdminEndpoint(Map.of(HttpMethod.POST, this::vote)));
     }
 
     /** Whose key was shown, and what it may do. */
-    private HttpResponse account(Asked asked) {
+    private HttpResponse account(AdminRequest asked) {
         Caller caller = asked.caller();
         ObjectNode json = Json.object().put("object", "account");
         json.put("account", caller.keyed() ? caller.name() : null);
@@ -57,14 +58,14 @@ final class AssemblyRoutes {
         return Json.response(200, json);
     }
 
-    private HttpResponse invite(Asked asked) {
+    private HttpResponse invite(AdminRequest asked) {
         desk.mustInvite(asked.caller());
         ObjectNode json = Json.object().put("object", "join_token");
         json.put("token", invitation.apply(INVITED_MINUTES));
         return Json.response(200, json.put("minutes", INVITED_MINUTES));
     }
 
-    private HttpResponse list(Asked asked) {
+    private HttpResponse list(AdminRequest asked) {
         ObjectNode json = Json.object().put("object", "list");
         json.put("members_decide", desk.policy().votes().membersDecide());
         ArrayNode data = json.putArray("data");
@@ -72,18 +73,19 @@ final class AssemblyRoutes {
         return Json.response(200, json);
     }
 
-    private HttpResponse propose(Asked asked) {
-        Fields body = asked.body();
+    private HttpResponse propose(AdminRequest asked) {
+        JsonFields body = asked.body();
         List<Change> changes = new ArrayList<>();
         body.settings("changes").forEach((name, value) -> changes.add(new Change(name, value)));
         Proposal made = desk.assembly().propose(asked.caller(), body.text("why", ""), changes);
         return Json.response(200, json(made, asked.caller()));
     }
 
-    private HttpResponse vote(Asked asked) {
-        Fields body = asked.body();
+    private HttpResponse vote(AdminRequest asked) {
+        JsonFields body = asked.body();
         if (!body.has("in_favour")) {
-            throw new RefusedRequest("in_favour", "in_favour is missing; it is true or false.");
+            throw new InvalidRequestException(
+                    "in_favour", "in_favour is missing; it is true or false.");
         }
         Proposal now =
                 desk.assembly().vote(asked.caller(), asked.named("id"), body.flag("in_favour"));
@@ -91,7 +93,7 @@ final class AssemblyRoutes {
     }
 
     private ObjectNode json(Proposal proposal, Caller caller) {
-        ProposalMessage told = Proposals.message(desk, proposal);
+        ProposalMessage told = ProposalMessages.message(desk, proposal);
         ObjectNode json = Json.object().put("object", "proposal").put("id", told.getId());
         json.put("author", told.getAuthor());
         json.put("why", told.getWhy());

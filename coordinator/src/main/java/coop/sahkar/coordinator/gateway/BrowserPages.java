@@ -56,7 +56,7 @@ final class BrowserPages {
         PageFiles files = files();
         @Nullable PageFile file = files.file(String.valueOf(context.pathParam("name")));
         if (file == null) {
-            return OpenAiErrors.plain(404, ErrorPages.NOTHING_HERE, "unknown_path");
+            return OpenAiErrors.plain(404, HttpErrorHandler.NOTHING_HERE, "unknown_path");
         }
         boolean current = files.digest().equals(context.pathParam("digest"));
         return response(context, file, current ? FOR_EVER : "no-store");

@@ -37,7 +37,7 @@ final class ChatReader {
 
     /** Reads the field {@code messages}. {@link RequestRules} checks the size. */
     Chat read(@Nullable JsonNode messages) {
-        List<CallHistory.Entry> entries = new ArrayList<>();
+        List<ToolCallHistory.Entry> entries = new ArrayList<>();
         repairs.forEach(
                 required(messages),
                 "messages",
@@ -46,24 +46,24 @@ final class ChatReader {
                         String toolName =
                                 message.path("tool_name")
                                         .asString(message.path("name").asString(""));
-                        entries.add(new CallHistory.Entry(message(message, at), toolName));
+                        entries.add(new ToolCallHistory.Entry(message(message, at), toolName));
                     } else {
                         repairs.refuseIfLatest(at, "must be an object with role and content.");
                     }
                 });
-        return Chat.newBuilder().addAllMessages(CallHistory.paired(entries, repairs)).build();
+        return Chat.newBuilder().addAllMessages(ToolCallHistory.paired(entries, repairs)).build();
     }
 
     /** The field {@code messages} of any API; refused unless it is an array with a message. */
     static JsonNode required(@Nullable JsonNode messages) {
         if (messages == null || !messages.isArray() || messages.isEmpty()) {
-            throw new RefusedRequest("messages", "messages must be an array of messages.");
+            throw new InvalidRequestException("messages", "messages must be an array of messages.");
         }
         return messages;
     }
 
     private ChatMessage message(ObjectNode object, String at) {
-        Fields fields = new Fields(object);
+        JsonFields fields = new JsonFields(object);
         String role = role(object, at);
         ChatMessage.Builder message = ChatMessage.newBuilder().setRole(role);
         if (fields.has("audio")) {
@@ -102,7 +102,7 @@ final class ChatReader {
     }
 
     /** Services call it by one of two names; some put more than text into the second. */
-    private String reasoning(Fields fields, String at) {
+    private String reasoning(JsonFields fields, String at) {
         JsonNode content = fields.get("reasoning_content");
         if (content != null && !content.isString()) {
             repairs.refuseIfLatest(at + ".reasoning_content", "must be a string.");
@@ -111,7 +111,7 @@ final class ChatReader {
         return reasoning != null && reasoning.isString() ? reasoning.stringValue() : "";
     }
 
-    private List<ChatCall> calls(Fields message, String at) {
+    private List<ChatCall> calls(JsonFields message, String at) {
         List<ChatCall> calls = new ArrayList<>();
         if (message.get("function_call") instanceof ObjectNode legacy) {
             calls.add(call("", legacy, arguments(legacy.path("arguments"))));

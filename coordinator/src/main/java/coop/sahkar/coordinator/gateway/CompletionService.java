@@ -15,35 +15,35 @@ import org.jspecify.annotations.Nullable;
 /** {@code POST /v1/chat/completions} and {@code POST /v1/completions}. */
 final class CompletionService extends JsonService {
     private final RandomGenerator random = new SecureRandom();
-    private final Answering answering;
-    private final StreamShelf shelf;
-    private final StreamMarks marks;
+    private final CompletionDispatcher answering;
+    private final ResumableStreamRegistry shelf;
+    private final ResumeTokens marks;
     private final boolean chat;
-    private final Echoes echoes;
+    private final EchoResolver echoes;
 
-    CompletionService(Answering answering, StreamShelf shelf, boolean chat) {
+    CompletionService(CompletionDispatcher answering, ResumableStreamRegistry shelf, boolean chat) {
         this.shelf = shelf;
-        this.marks = new StreamMarks(answering.runner(), answering.runner().time()::unixMillis);
+        this.marks = new ResumeTokens(answering.runner(), answering.runner().time()::unixMillis);
         this.answering = answering;
         this.chat = chat;
         GenerationRunner runner = answering.runner();
-        this.echoes = new Echoes(new HeadQuestions(runner), runner::defaultAnswerTokens);
+        this.echoes = new EchoResolver(new TokenizerClient(runner), runner::defaultAnswerTokens);
     }
 
     @Override
     HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
         try {
             return answered(context, whole);
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             return OpenAiErrors.response(refused.problem());
         }
     }
 
     private HttpResponse answered(ServiceRequestContext context, AggregatedHttpRequest whole) {
-        Caller caller = Accounts.of(context);
-        StreamMarks.Asked asked =
-                new StreamMarks.Asked(caller.account(), chat, whole.content().array());
-        String seen = whole.headers().get(StreamShelf.LAST_EVENT);
+        Caller caller = Callers.of(context);
+        ResumeTokens.RawRequest asked =
+                new ResumeTokens.RawRequest(caller.account(), chat, whole.content().array());
+        String seen = whole.headers().get(ResumableStreamRegistry.LAST_EVENT);
         if (seen != null && !seen.isEmpty()) {
             HttpResponse here = shelf.resume(seen);
             return here == null ? elsewhere(context, caller, asked, seen) : here;
@@ -55,10 +55,10 @@ final class CompletionService extends JsonService {
                         .setAnswer(random.nextLong())
                         .setCreatedSeconds(answering.runner().time().unixMillis() / 1_000)
                         .build();
-        boolean wanted = "true".equals(whole.headers().get(StreamShelf.ASK));
-        AnswerNews news =
-                "true".equals(whole.headers().get(AnswerNews.ASK))
-                        ? new AnswerNews(
+        boolean wanted = "true".equals(whole.headers().get(ResumableStreamRegistry.ASK));
+        ProgressEvents news =
+                "true".equals(whole.headers().get(ProgressEvents.ASK))
+                        ? new ProgressEvents(
                                 answering.runner().admission(), answering.machineNames(caller))
                         : null;
         OpenAiRequest request = read(context, asked.body(), seed);
@@ -67,8 +67,8 @@ final class CompletionService extends JsonService {
                     echoes.told(request)
                             .thenApply(told ->
                                     answering.start(told, format(told, names, null), caller))
-                            .exceptionally(
-                                    thrown -> OpenAiErrors.response(RefusedRequest.of(thrown))));
+                            .exceptionally(thrown ->
+                                    OpenAiErrors.response(InvalidRequestException.of(thrown))));
         }
         return wanted && request.stream()
                 ? shelf.keep(answering.start(request, marked(request, asked, names, null), caller))
@@ -87,10 +87,13 @@ final class CompletionService extends JsonService {
 
     /** Goes on with a stream that another coordinator began. */
     private HttpResponse elsewhere(
-            ServiceRequestContext context, Caller caller, StreamMarks.Asked asked, String seen) {
-        StreamMarks.Found found = StreamShelf.elsewhere(seen, marks, asked);
+            ServiceRequestContext context,
+            Caller caller,
+            ResumeTokens.RawRequest asked,
+            String seen) {
+        ResumeTokens.ResumeState found = ResumableStreamRegistry.elsewhere(seen, marks, asked);
         if (found == null) {
-            return StreamShelf.gone();
+            return ResumableStreamRegistry.gone();
         }
         StreamMark names = found.mark();
         OpenAiRequest request = read(context, asked.body(), names.getSeed());
@@ -102,22 +105,23 @@ final class CompletionService extends JsonService {
     }
 
     /** Tells with each event how to go on elsewhere, where that can be. */
-    private AnswerFormat marked(
+    private ApiFormat marked(
             OpenAiRequest request,
-            StreamMarks.Asked asked,
+            ResumeTokens.RawRequest asked,
             StreamMark names,
             @Nullable StreamPlace seen) {
-        AnswerFormat format = format(request, names, null);
+        ApiFormat format = format(request, names, null);
         boolean one = request.choices() == 1 && !request.progress();
         return one && request.generate().getSampling().getChances() == 0
-                ? new MarkedFormat(format, point -> marks.of(asked, names, point), marks::now, seen)
+                ? new ResumableFormat(
+                        format, point -> marks.of(asked, names, point), marks::now, seen)
                 : format;
     }
 
     private OpenAiFormat format(
-            OpenAiRequest request, StreamMark names, @Nullable AnswerNews news) {
-        AnswerShape shape =
-                new AnswerShape(
+            OpenAiRequest request, StreamMark names, @Nullable ProgressEvents news) {
+        CompletionJson shape =
+                new CompletionJson(
                         chat,
                         (chat ? "chatcmpl-" : "cmpl-")
                                 + HexFormat.of().toHexDigits(names.getAnswer()),

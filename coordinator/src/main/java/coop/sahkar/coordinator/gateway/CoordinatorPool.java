@@ -1,14 +1,14 @@
 package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.accounts.Gate;
+import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.operator.OperatorTools;
-import coop.sahkar.coordinator.routing.RepairDesk;
-import coop.sahkar.coordinator.routing.Repairs;
-import coop.sahkar.coordinator.routing.RouteDesk;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.ModelRecord;
-import coop.sahkar.coordinator.usage.UsageDesk;
+import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
@@ -31,27 +31,27 @@ record CoordinatorPool(Coordinator coordinator, OperatorTools tools) implements 
     }
 
     @Override
-    public RouteDesk routes() {
+    public RouteSelector routes() {
         return coordinator.routes();
     }
 
     @Override
-    public Gate gate() {
+    public AccessControl gate() {
         return coordinator.gate();
     }
 
     @Override
-    public RepairDesk repairs() {
+    public RouteRepairer repairs() {
         return coordinator.repairs();
     }
 
     @Override
-    public Repairs repairLog() {
+    public RepairTracker repairLog() {
         return coordinator.repairLog();
     }
 
     @Override
-    public UsageDesk usage() {
+    public UsageService usage() {
         return coordinator.usage();
     }
 

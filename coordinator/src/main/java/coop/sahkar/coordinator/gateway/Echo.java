@@ -19,14 +19,14 @@ import coop.sahkar.proto.v1.TokenChances;
 record Echo(String text, boolean likely, int forced) {
     /** Lets a reader hear the prompt, too. */
     GenerationListener heardBy(GenerationListener reader) {
-        return new Reader(reader);
+        return new EchoListener(reader);
     }
 
-    private final class Reader extends Onlooker {
+    private final class EchoListener extends ForwardingListener {
         private boolean told;
         private int left = forced;
 
-        Reader(GenerationListener reader) {
+        EchoListener(GenerationListener reader) {
             super(reader);
         }
 

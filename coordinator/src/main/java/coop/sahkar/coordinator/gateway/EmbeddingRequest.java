@@ -29,9 +29,9 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
      * Reads a request.
      *
      * @param model what the workers know the model by
-     * @throws RefusedRequest for the first fault found
+     * @throws InvalidRequestException for the first fault found
      */
-    static EmbeddingRequest read(Fields fields, String model, String requestId) {
+    static EmbeddingRequest read(JsonFields fields, String model, String requestId) {
         fields.text("user");
         List<String> inputs = inputs(fields.get("input"));
         List<GenerateRequest> texts = new ArrayList<>();
@@ -40,8 +40,9 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
             Problem wrong = RequestRules.check(one);
             if (wrong != null) {
                 throw wrong.field().equals("prompt")
-                        ? new RefusedRequest("input", wrong.message().replace("prompt", "input"))
-                        : new RefusedRequest(wrong);
+                        ? new InvalidRequestException(
+                                "input", wrong.message().replace("prompt", "input"))
+                        : new InvalidRequestException(wrong);
             }
             texts.add(one);
         }
@@ -57,8 +58,8 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
     }
 
     /** The first numbers of a text's hidden state, in the same direction, of length 1. */
-    TextNumbers.Reading reading() {
-        return new TextNumbers.Reading(
+    EmbeddingBatch.Extractor reading() {
+        return new EmbeddingBatch.Extractor(
                 delta -> unit(delta.getEmbeddingList()),
                 dimensions == 0
                         ? "%s gives no embeddings: the worker with its last blocks does not know how."
@@ -104,31 +105,33 @@ record EmbeddingRequest(List<GenerateRequest> texts, boolean base64, int dimensi
         if (format.equals("base64")) {
             return true;
         }
-        throw new RefusedRequest("encoding_format", "encoding_format must be float or base64.");
+        throw new InvalidRequestException(
+                "encoding_format", "encoding_format must be float or base64.");
     }
 
     private static List<String> inputs(@Nullable JsonNode input) {
         if (input == null) {
-            throw new RefusedRequest("input", "input is missing; give a text, or several.");
+            throw new InvalidRequestException(
+                    "input", "input is missing; give a text, or several.");
         }
         if (!input.isArray()) {
-            return List.of(Fields.text(input, "input"));
+            return List.of(JsonFields.text(input, "input"));
         }
         if (input.isEmpty() || input.size() > GatewayLimits.MAX_TEXTS) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "input", "input must hold 1 to %d texts.".formatted(GatewayLimits.MAX_TEXTS));
         }
         List<String> texts = new ArrayList<>();
         for (int i = 0; i < input.size(); i++) {
             String at = "input[" + i + "]";
             if (!input.get(i).isString()) {
-                throw new RefusedRequest(
+                throw new InvalidRequestException(
                         at,
                         at
                                 + " must be a text; token ids of another tokenizer mean other words"
                                 + " here. With LangChain set check_embedding_ctx_length=False.");
             }
-            texts.add(Fields.text(input.get(i), at));
+            texts.add(JsonFields.text(input.get(i), at));
         }
         return texts;
     }

@@ -20,13 +20,13 @@ import tools.jackson.databind.node.ObjectNode;
  * and {@code /api/embeddings}.
  */
 final class EmbeddingService extends JsonService {
-    private final Answering answering;
-    private final Fitting fitting;
-    private final Shape shape;
+    private final CompletionDispatcher answering;
+    private final ContextTruncator fitting;
+    private final Format shape;
     private final boolean ollama;
 
     /** Whose requests and answers these are. */
-    enum Shape {
+    enum Format {
         /** OpenAI's. */
         OPENAI,
         /** llama-server's: a plain array. */
@@ -37,11 +37,11 @@ final class EmbeddingService extends JsonService {
         OLLAMA_ONE
     }
 
-    EmbeddingService(Answering answering, Shape shape) {
+    EmbeddingService(CompletionDispatcher answering, Format shape) {
         this.answering = answering;
-        this.fitting = new Fitting(answering.runner());
+        this.fitting = new ContextTruncator(answering.runner());
         this.shape = shape;
-        this.ollama = shape == Shape.OLLAMA || shape == Shape.OLLAMA_ONE;
+        this.ollama = shape == Format.OLLAMA || shape == Format.OLLAMA_ONE;
     }
 
     /** As {@link OllamaService}: its users send JSON under any name. */
@@ -53,7 +53,7 @@ final class EmbeddingService extends JsonService {
     @Override
     HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
         try {
-            Fields fields =
+            JsonFields fields =
                     ollama
                             ? RequestBody.parse(whole.content().array())
                             : answering.runner().models().asked(whole.content().array());
@@ -63,28 +63,28 @@ final class EmbeddingService extends JsonService {
                             ? OllamaModels.find(answering.runner().models(), name).getModelId()
                             : name;
             String older = ollama ? "prompt" : "content";
-            boolean llama = shape == Shape.LLAMA || (!ollama && fields.has(older));
-            if (shape != Shape.OLLAMA && !fields.has("input")) {
+            boolean llama = shape == Format.LLAMA || (!ollama && fields.has(older));
+            if (shape != Format.OLLAMA && !fields.has("input")) {
                 fields.object().set("input", fields.get(older));
             }
             if (ollama && isNothing(fields.get("input"))) {
-                return ollama(new TextNumbers.Found(List.of(), model, 0), name);
+                return ollama(new EmbeddingBatch.Result(List.of(), model, 0), name);
             }
             EmbeddingRequest request = EmbeddingRequest.read(fields, model, RequestIds.of(context));
-            Function<TextNumbers.Found, HttpResponse> written =
+            Function<EmbeddingBatch.Result, HttpResponse> written =
                     ollama
                             ? all -> ollama(all, name)
                             : llama
                                     ? EmbeddingService::llama
                                     : all -> openAi(all, request.base64());
-            Caller caller = Accounts.of(context);
+            Caller caller = Callers.of(context);
             if (!fields.flag("truncate", ollama)) {
                 return embed(request, caller, written);
             }
             return HttpResponse.of(
                     fitting.texts(request.texts(), caller)
                             .thenApply(texts -> embed(request.of(texts), caller, written)));
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             return ollama
                     ? OllamaFormat.error(refused.problem())
                     : OpenAiErrors.response(refused.problem());
@@ -100,7 +100,7 @@ final class EmbeddingService extends JsonService {
     private HttpResponse embed(
             EmbeddingRequest request,
             Caller caller,
-            Function<TextNumbers.Found, HttpResponse> written) {
+            Function<EmbeddingBatch.Result, HttpResponse> written) {
         return answering.numbers(
                 request.texts(),
                 request.reading(),
@@ -109,7 +109,7 @@ final class EmbeddingService extends JsonService {
                 ollama ? OllamaFormat::error : OpenAiErrors::response);
     }
 
-    private static HttpResponse openAi(TextNumbers.Found all, boolean base64) {
+    private static HttpResponse openAi(EmbeddingBatch.Result all, boolean base64) {
         ObjectNode json = Json.object();
         json.put("object", "list");
         ArrayNode data = json.putArray("data");
@@ -130,7 +130,7 @@ final class EmbeddingService extends JsonService {
     }
 
     /** There a text may have a vector for each of its tokens; here it has one. */
-    private static HttpResponse llama(TextNumbers.Found all) {
+    private static HttpResponse llama(EmbeddingBatch.Result all) {
         ArrayNode json = Json.array();
         all.numbers()
                 .forEach(vector ->
@@ -141,9 +141,9 @@ final class EmbeddingService extends JsonService {
         return Json.response(200, json);
     }
 
-    private HttpResponse ollama(TextNumbers.Found all, String model) {
+    private HttpResponse ollama(EmbeddingBatch.Result all, String model) {
         ObjectNode json = Json.object();
-        if (shape == Shape.OLLAMA_ONE) {
+        if (shape == Format.OLLAMA_ONE) {
             json.set(
                     "embedding",
                     all.numbers().isEmpty() ? Json.array() : numbers(all.numbers().getFirst()));

@@ -50,7 +50,7 @@ final class ExtendedSamplingReader {
     /**
      * @param adjusted receives the names of parameters that are set but have no effect
      */
-    static void read(Fields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
+    static void read(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
         ExtendedSamplingMessage.Builder extended = sampling.getExtendedBuilder();
         extended.setTopNSigma(Math.max(0, number(fields, fields.spelling(TOP_N_SIGMA), 0)));
         extended.setTopA(number(fields, "top_a", 0));
@@ -62,7 +62,7 @@ final class ExtendedSamplingReader {
     }
 
     private static void readDry(
-            Fields fields, ExtendedSamplingMessage.Builder extended, List<String> adjusted) {
+            JsonFields fields, ExtendedSamplingMessage.Builder extended, List<String> adjusted) {
         float multiplier = number(fields, "dry_multiplier", 0);
         if (multiplier == 0) {
             return;
@@ -87,33 +87,33 @@ final class ExtendedSamplingReader {
                 .forEach(extended::addDrySequenceBreakers);
     }
 
-    private static Stream<String> breakers(Fields fields) {
+    private static Stream<String> breakers(JsonFields fields) {
         JsonNode given = fields.get(BREAKERS);
         if (given == null) {
             return DEFAULT_BREAKERS.stream();
         }
         if (given.isArray()) {
-            return given.valueStream().map(one -> Fields.text(one, BREAKERS));
+            return given.valueStream().map(one -> JsonFields.text(one, BREAKERS));
         }
         if (!given.isString()) {
-            throw new RefusedRequest(BREAKERS, BREAKERS + " must be an array of strings.");
+            throw new InvalidRequestException(BREAKERS, BREAKERS + " must be an array of strings.");
         }
         // SillyTavern sends a JSON array as a string, and text-generation-webui omits the brackets.
-        String text = Fields.text(given, BREAKERS);
+        String text = JsonFields.text(given, BREAKERS);
         String array = text.strip().startsWith("[") ? text : "[" + text + "]";
         try {
             byte[] json = ("{\"list\":" + array + "}").getBytes(StandardCharsets.UTF_8);
             return Json.object(json)
                     .path("list")
                     .valueStream()
-                    .map(one -> Fields.text(one, BREAKERS));
-        } catch (RefusedRequest _) {
+                    .map(one -> JsonFields.text(one, BREAKERS));
+        } catch (InvalidRequestException _) {
             return Arrays.stream(text.split(","));
         }
     }
 
     private static void readXtc(
-            Fields fields, ExtendedSamplingMessage.Builder extended, List<String> adjusted) {
+            JsonFields fields, ExtendedSamplingMessage.Builder extended, List<String> adjusted) {
         float probability = number(fields, "xtc_probability", 0);
         if (probability == 0) {
             return;
@@ -127,7 +127,8 @@ final class ExtendedSamplingReader {
     }
 
     /** Either a range around the temperature, or two bounds that replace the temperature. */
-    private static void readDynamicTemperature(Fields fields, SamplingMessage.Builder sampling) {
+    private static void readDynamicTemperature(
+            JsonFields fields, SamplingMessage.Builder sampling) {
         if (!fields.flag("dynamic_temperature", true)) {
             return;
         }
@@ -138,7 +139,7 @@ final class ExtendedSamplingReader {
         float min = number(fields, minName, 0);
         if (range <= 0 && max != 0 && max != min) {
             if (min < 0 || min > max) {
-                throw new RefusedRequest(
+                throw new InvalidRequestException(
                         minName, "%s must be from 0 to %s.".formatted(minName, maxName));
             }
             sampling.setTemperature((min + max) / 2);

@@ -13,11 +13,11 @@ import com.linecorp.armeria.server.cors.CorsServiceBuilder;
 import com.linecorp.armeria.server.grpc.GrpcService;
 import com.linecorp.armeria.server.grpc.GrpcServiceBuilder;
 import coop.sahkar.coordinator.Coordinator;
-import coop.sahkar.coordinator.Secret;
-import coop.sahkar.coordinator.accounts.AccountDesk;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
+import coop.sahkar.coordinator.HmacSecret;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.operator.OperatorTools;
-import coop.sahkar.coordinator.page.MachineNames;
+import coop.sahkar.coordinator.page.WorkerPseudonyms;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.NodeTls;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -42,16 +42,16 @@ public final class Gateway implements AutoCloseable {
 
     private final Server server;
     private final GenerationRunner runner;
-    private final PoolWatch watch;
-    private final OpenRequests open;
+    private final PoolMonitor watch;
+    private final InFlightRequests open;
     private final String host;
     private final String scheme;
 
     private Gateway(
             Server server,
             GenerationRunner runner,
-            PoolWatch watch,
-            OpenRequests open,
+            PoolMonitor watch,
+            InFlightRequests open,
             String host,
             String scheme) {
         this.server = server;
@@ -80,7 +80,7 @@ public final class Gateway implements AutoCloseable {
             Coordinator coordinator, GatewayOptions options, OperatorTools tools) {
         Gateway gateway = start(new CoordinatorPool(coordinator, tools), options);
         coordinator.count(gateway::running, gateway::waiting);
-        AuditCalls asker = new AuditCalls(gateway.runner, new SecureRandom());
+        AuditClient asker = new AuditClient(gateway.runner, new SecureRandom());
         coordinator.audits().start(asker);
         coordinator.modelFaults().start(asker);
         return gateway;
@@ -94,12 +94,13 @@ public final class Gateway implements AutoCloseable {
     public static Gateway start(GatewayPool pool, GatewayOptions options) {
         GenerationRunner runner =
                 new GenerationRunner(
-                        pool, options.patience(), new ModelFinder(pool, options.aliases()));
+                        pool, options.patience(), new ModelResolver(pool, options.aliases()));
         GatewayMetrics metrics = new GatewayMetrics(pool, runner);
-        MachineNames names = new MachineNames(Secret.draw(new SecureRandom()));
-        PoolWatch watch = new PoolWatch(pool, runner, metrics, names);
-        Onlookers onlookers = new Onlookers(pool.gate().doorkeeper(), options.visitors(), names);
-        OpenRequests open = new OpenRequests();
+        WorkerPseudonyms names = new WorkerPseudonyms(HmacSecret.draw(new SecureRandom()));
+        PoolMonitor watch = new PoolMonitor(pool, runner, metrics, names);
+        VisibilityPolicy onlookers =
+                new VisibilityPolicy(pool.gate().doorkeeper(), options.visitors(), names);
+        InFlightRequests open = new InFlightRequests();
         Server server = build(pool, options, runner, metrics, watch, onlookers, open);
         try {
             server.start().join();
@@ -165,31 +166,33 @@ public final class Gateway implements AutoCloseable {
             GatewayOptions options,
             GenerationRunner runner,
             GatewayMetrics metrics,
-            PoolWatch watch,
-            Onlookers onlookers,
-            OpenRequests open) {
+            PoolMonitor watch,
+            VisibilityPolicy onlookers,
+            InFlightRequests open) {
         List<InetSocketAddress> addresses = addresses(options.host(), options.port());
         NodeTls tls = pool.transport().tls().orElse(null);
         ServerBuilder builder = Server.builder();
         addresses.forEach(tls == null ? builder::http : builder::https);
         if (tls == null) {
-            builder.childChannelPipelineCustomizer(pipeline -> pipeline.addFirst(new NoUpgrade()));
+            builder.childChannelPipelineCustomizer(
+                    pipeline -> pipeline.addFirst(new H2cUpgradeBlocker()));
         } else {
             GatewayTls.encrypt(builder, tls, metrics::refusedPeer, pool.time());
         }
         // In the global registry a second gateway of this process would be warned of.
         builder.meterRegistry(new SimpleMeterRegistry());
         limit(builder, pool.time());
-        Turnstile turnstile = new Turnstile(pool);
-        Doorkeeper doorkeeper = pool.gate().doorkeeper();
+        RateLimiter turnstile = new RateLimiter(pool);
+        ApiKeyAuthenticator doorkeeper = pool.gate().doorkeeper();
         mountApi(
                 builder,
                 pool,
-                new Answering(runner, turnstile, metrics, options.tellRoutes(), onlookers),
+                new CompletionDispatcher(
+                        runner, turnstile, metrics, options.tellRoutes(), onlookers),
                 metrics,
                 onlookers);
         mountPool(builder, new PoolRoutes(watch, onlookers));
-        AccountDesk desk = pool.gate().desk();
+        AccountService desk = pool.gate().desk();
         new AssemblyRoutes(desk, pool::invitation).services().forEach(builder::service);
         new OperatorRoutes(desk, pool::status).services().forEach(builder::service);
         MachineRoutes machine = new MachineRoutes(pool);
@@ -201,8 +204,8 @@ public final class Gateway implements AutoCloseable {
                 pool,
                 metrics,
                 new GenerationService(runner, metrics, doorkeeper, turnstile));
-        builder.errorHandler(new ErrorPages());
-        builder.decorator(inner -> new Door(doorkeeper, inner));
+        builder.errorHandler(new HttpErrorHandler());
+        builder.decorator(inner -> new AuthFilter(doorkeeper, inner));
         builder.decorator(metrics::measuredRequest);
         builder.decorator(RequestIds::new);
         builder.decorator(open::counted);
@@ -247,16 +250,16 @@ public final class Gateway implements AutoCloseable {
     private static void mountApi(
             ServerBuilder builder,
             GatewayPool pool,
-            Answering answering,
+            CompletionDispatcher answering,
             GatewayMetrics metrics,
-            Onlookers onlookers) {
+            VisibilityPolicy onlookers) {
         PoolPages pages = new PoolPages(pool, answering.runner().models(), onlookers);
-        HeadQuestions heads = new HeadQuestions(answering.runner());
+        TokenizerClient heads = new TokenizerClient(answering.runner());
         mountChats(builder, answering, heads);
         post(
                 builder,
                 "/v1/embeddings",
-                new EmbeddingService(answering, EmbeddingService.Shape.OPENAI));
+                new EmbeddingService(answering, EmbeddingService.Format.OPENAI));
         get(builder, "/v1/models", (_, _) -> pages.models());
         get(builder, "/v1/models/{id}", (c, _) -> pages.model(String.valueOf(c.pathParam("id"))));
         mountLlama(builder, pool, answering, heads);
@@ -289,34 +292,35 @@ public final class Gateway implements AutoCloseable {
         builder.serviceUnder(
                 "/",
                 (context, _) ->
-                        Dialect.of(context.path())
-                                .plain(404, ErrorPages.NOTHING_HERE, "unknown_path"));
+                        ApiDialect.of(context.path())
+                                .plain(404, HttpErrorHandler.NOTHING_HERE, "unknown_path"));
     }
 
     /** Whatever goes on from messages or a text, and counts their tokens. */
     private static void mountChats(
-            ServerBuilder builder, Answering answering, HeadQuestions heads) {
-        StreamShelf shelf = new StreamShelf(answering.runner().timer());
+            ServerBuilder builder, CompletionDispatcher answering, TokenizerClient heads) {
+        ResumableStreamRegistry shelf = new ResumableStreamRegistry(answering.runner().timer());
         CompletionService chats = new CompletionService(answering, shelf, true);
         post(builder, "/v1/chat/completions", chats);
         post(
                 builder,
                 "/v1/chat/completions/input_tokens",
-                new CountService(answering, heads, chats::counted, ""));
+                new TokenCountService(answering, heads, chats::counted, ""));
         post(builder, "/v1/completions", new CompletionService(answering, shelf, false));
         ResponsesService responses = new ResponsesService(answering);
         post(builder, "/v1/responses", responses);
         post(
                 builder,
                 "/v1/responses/input_tokens",
-                new CountService(answering, heads, responses::counted, "response.input_tokens"));
+                new TokenCountService(
+                        answering, heads, responses::counted, "response.input_tokens"));
         add(builder, "/v1/responses/{id}", responses::kept);
         AnthropicService messages = new AnthropicService(answering);
         post(builder, "/v1/messages", messages);
         post(
                 builder,
                 "/v1/messages/count_tokens",
-                new CountService(answering, heads, messages::counted, ""));
+                new TokenCountService(answering, heads, messages::counted, ""));
     }
 
     private static void mountPool(ServerBuilder builder, PoolRoutes routes) {
@@ -327,36 +331,49 @@ public final class Gateway implements AutoCloseable {
 
     /** What llama-server has beside OpenAI's API. */
     private static void mountLlama(
-            ServerBuilder builder, GatewayPool pool, Answering answering, HeadQuestions heads) {
-        post(builder, "/tokenize", new TokenService(pool, answering, heads, TokenService.Kind.CUT));
+            ServerBuilder builder,
+            GatewayPool pool,
+            CompletionDispatcher answering,
+            TokenizerClient heads) {
+        post(
+                builder,
+                "/tokenize",
+                new TokenizerService(pool, answering, heads, TokenizerService.Operation.CUT));
         post(
                 builder,
                 "/detokenize",
-                new TokenService(pool, answering, heads, TokenService.Kind.JOIN));
+                new TokenizerService(pool, answering, heads, TokenizerService.Operation.JOIN));
         post(
                 builder,
                 "/apply-template",
-                new TokenService(pool, answering, heads, TokenService.Kind.TEMPLATE));
-        post(builder, "/embedding", new EmbeddingService(answering, EmbeddingService.Shape.LLAMA));
-        LlamaService llama = new LlamaService(pool, answering);
+                new TokenizerService(pool, answering, heads, TokenizerService.Operation.TEMPLATE));
+        post(builder, "/embedding", new EmbeddingService(answering, EmbeddingService.Format.LLAMA));
+        LlamaServerService llama = new LlamaServerService(pool, answering);
         post(builder, "/completion", llama);
-        post(builder, LlamaService.INFILL, llama);
+        post(builder, LlamaServerService.INFILL, llama);
         RerankService.PATHS.forEach(path -> post(builder, path, new RerankService(answering)));
         // lm-evaluation-harness looks for this before it asks for tokens
         get(builder, "/tokenizer_info", (_, _) -> Json.response(200, Json.object()));
         get(builder, "/props", (context, _) -> llama.properties(context));
     }
 
-    private static void mountOllama(ServerBuilder builder, GatewayPool pool, Answering answering) {
-        post(builder, "/api/chat", new OllamaService(answering, OllamaService.Kind.CHAT));
-        post(builder, "/api/generate", new OllamaService(answering, OllamaService.Kind.GENERATE));
-        post(builder, "/api/embed", new EmbeddingService(answering, EmbeddingService.Shape.OLLAMA));
+    private static void mountOllama(
+            ServerBuilder builder, GatewayPool pool, CompletionDispatcher answering) {
+        post(builder, "/api/chat", new OllamaService(answering, OllamaService.Operation.CHAT));
+        post(
+                builder,
+                "/api/generate",
+                new OllamaService(answering, OllamaService.Operation.GENERATE));
+        post(
+                builder,
+                "/api/embed",
+                new EmbeddingService(answering, EmbeddingService.Format.OLLAMA));
         post(
                 builder,
                 "/api/embeddings",
-                new EmbeddingService(answering, EmbeddingService.Shape.OLLAMA_ONE));
-        post(builder, "/api/show", new OllamaService(answering, OllamaService.Kind.SHOW));
-        post(builder, "/api/pull", new OllamaService(answering, OllamaService.Kind.PULL));
+                new EmbeddingService(answering, EmbeddingService.Format.OLLAMA_ONE));
+        post(builder, "/api/show", new OllamaService(answering, OllamaService.Operation.SHOW));
+        post(builder, "/api/pull", new OllamaService(answering, OllamaService.Operation.PULL));
         get(builder, "/api/tags", (_, _) -> OllamaModels.tags(pool));
         get(builder, "/api/ps", (_, _) -> OllamaModels.loaded(pool));
         get(builder, "/api/version", (_, _) -> OllamaModels.version());
@@ -364,11 +381,11 @@ public final class Gateway implements AutoCloseable {
     }
 
     private static void get(ServerBuilder builder, String path, HttpService service) {
-        add(builder, path, new OnlyMethod(HttpMethod.GET, service));
+        add(builder, path, new MethodFilter(HttpMethod.GET, service));
     }
 
     private static void post(ServerBuilder builder, String path, HttpService service) {
-        add(builder, path, new OnlyMethod(HttpMethod.POST, service));
+        add(builder, path, new MethodFilter(HttpMethod.POST, service));
     }
 
     private static void add(ServerBuilder builder, String path, HttpService service) {
@@ -390,7 +407,7 @@ public final class Gateway implements AutoCloseable {
         GrpcService grpc =
                 services.addServices(pool.services())
                         .addService(generation)
-                        .addService(new AccountsService(pool.gate(), pool::status))
+                        .addService(new AccountsGrpcService(pool.gate(), pool::status))
                         .supportedSerializationFormats(GrpcSerializationFormats.PROTO)
                         .maxRequestMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
                         .maxResponseMessageLength(GatewayLimits.MAX_GRPC_MESSAGE_BYTES)
@@ -414,17 +431,17 @@ public final class Gateway implements AutoCloseable {
                         : CorsService.builder(origins);
         return cors.allowRequestMethods(HttpMethod.GET, HttpMethod.POST, HttpMethod.DELETE)
                 .allowAllRequestHeaders(true)
-                .exposeHeaders(RateHeaders.NAMES)
+                .exposeHeaders(RateLimitHeaders.NAMES)
                 .exposeHeaders(
                         RequestIds.HEADER,
                         "retry-after",
-                        RateHeaders.SHOULD_RETRY,
+                        RateLimitHeaders.SHOULD_RETRY,
                         Sunset.HEADER,
-                        AnswerHeaders.ROUTE,
-                        AnswerHeaders.FIRST_TOKEN,
-                        AnswerHeaders.DECODE,
-                        AnswerHeaders.ADJUSTED,
-                        AnswerHeaders.MODEL)
+                        CompletionHeaders.ROUTE,
+                        CompletionHeaders.FIRST_TOKEN,
+                        CompletionHeaders.DECODE,
+                        CompletionHeaders.ADJUSTED,
+                        CompletionHeaders.MODEL)
                 .maxAge(TimeUnit.HOURS.toSeconds(1))
                 .newDecorator();
     }

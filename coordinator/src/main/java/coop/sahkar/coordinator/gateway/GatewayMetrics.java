@@ -149,7 +149,8 @@ final class GatewayMetrics {
     /** Lets a listener's generation be measured. */
     GenerationListener measured(GenerateRequest request, GenerationListener reader) {
         String operation = operation(request);
-        return new Measured(operation, new TracedGeneration(TRACER, operation, request, reader));
+        return new MeasuredListener(
+                operation, new TracedGeneration(TRACER, operation, request, reader));
     }
 
     private static String operation(GenerateRequest request) {
@@ -196,14 +197,14 @@ final class GatewayMetrics {
     }
 
     /** Looks at the clock. */
-    private final class Measured extends Onlooker {
+    private final class MeasuredListener extends ForwardingListener {
         private final String operation;
         private final long beganNanos = time.nanoTime();
         private String model = "";
         private @Nullable Timer perToken;
         private long lastNanos;
 
-        Measured(String operation, GenerationListener reader) {
+        MeasuredListener(String operation, GenerationListener reader) {
             super(reader);
             this.operation = operation;
         }

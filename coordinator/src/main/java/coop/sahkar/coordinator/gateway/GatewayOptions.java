@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.page.Sight;
+import coop.sahkar.coordinator.page.PageVisibility;
 import java.util.List;
 import java.util.Map;
 
@@ -21,9 +21,9 @@ public record GatewayOptions(
         int port,
         List<String> corsOrigins,
         boolean tellRoutes,
-        Patience patience,
+        GatewayTimeouts patience,
         Map<String, String> aliases,
-        Sight visitors) {
+        PageVisibility visitors) {
     /** Where a gateway listens if nobody says otherwise. */
     public static final int DEFAULT_PORT = 7311;
 
@@ -44,9 +44,9 @@ public record GatewayOptions(
                 DEFAULT_PORT,
                 List.of(ANY_ORIGIN),
                 true,
-                Patience.DEFAULT,
+                GatewayTimeouts.DEFAULT,
                 Map.of(),
-                Sight.POOL);
+                PageVisibility.POOL);
     }
 
     /** The same at another address. */
@@ -61,7 +61,7 @@ public record GatewayOptions(
     }
 
     /** The same with another patience. */
-    GatewayOptions with(Patience other) {
+    GatewayOptions with(GatewayTimeouts other) {
         return new GatewayOptions(host, port, corsOrigins, tellRoutes, other, aliases, visitors);
     }
 
@@ -76,7 +76,7 @@ public record GatewayOptions(
     }
 
     /** The same with visitors who see more or less. */
-    public GatewayOptions withVisitors(Sight sight) {
+    public GatewayOptions withVisitors(PageVisibility sight) {
         return new GatewayOptions(host, port, corsOrigins, tellRoutes, patience, aliases, sight);
     }
 }

@@ -1,13 +1,13 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.accounts.Gate;
+import coop.sahkar.coordinator.accounts.AccessControl;
 import coop.sahkar.coordinator.audit.AuditCounts;
 import coop.sahkar.coordinator.operator.OperatorTools;
-import coop.sahkar.coordinator.routing.RepairDesk;
-import coop.sahkar.coordinator.routing.Repairs;
-import coop.sahkar.coordinator.routing.RouteDesk;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.ModelNames;
-import coop.sahkar.coordinator.usage.UsageDesk;
+import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.time.Time;
@@ -31,19 +31,19 @@ public interface GatewayPool {
     Time time();
 
     /** Draws routes. */
-    RouteDesk routes();
+    RouteSelector routes();
 
     /** Who may ask, and how much. */
-    Gate gate();
+    AccessControl gate();
 
     /** Draws the next routes of running generations. */
-    RepairDesk repairs();
+    RouteRepairer repairs();
 
     /** Is told of the repairs that the gateway itself begins, and of those that worked. */
-    Repairs repairLog();
+    RepairTracker repairLog();
 
     /** Who pays for callers, whose turn weighs how much, and where use is counted. */
-    UsageDesk usage();
+    UsageService usage();
 
     /** What audits came to. */
     default AuditCounts audits() {

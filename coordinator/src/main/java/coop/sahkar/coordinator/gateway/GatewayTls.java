@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import com.linecorp.armeria.common.util.TlsEngineType;
 import com.linecorp.armeria.server.ServerBuilder;
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.identity.MembersService;
+import coop.sahkar.coordinator.identity.MembershipService;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.HalfOpen;
 import coop.sahkar.proto.tls.NodeTls;
@@ -45,8 +45,8 @@ final class GatewayTls {
     static void encrypt(ServerBuilder builder, NodeTls tls, Runnable onRefusal, Time time) {
         HalfOpen halfOpen = new HalfOpen();
         builder.childChannelPipelineCustomizer(
-                pipeline -> pipeline.addLast(new HalfOpenGate(halfOpen, onRefusal, time)));
-        builder.tls(new OneKey(tls.keyManager()))
+                pipeline -> pipeline.addLast(new HandshakeLimiter(halfOpen, onRefusal, time)));
+        builder.tls(new FixedKeyManagerFactory(tls.keyManager()))
                 .tlsEngineType(TlsEngineType.JDK)
                 .tlsCustomizer(context ->
                         context.trustManager(tls.trust(PeerRule.MEMBER))
@@ -92,21 +92,21 @@ final class GatewayTls {
     /** Bytes of a whole request; 0 for no limit, as for streams of nodes. */
     static long maxRequestLength(String path) {
         return path.startsWith("/" + IdentityGrpc.SERVICE_NAME + "/")
-                ? MembersService.MAX_REQUEST_BYTES
+                ? MembershipService.MAX_REQUEST_BYTES
                 : 0;
     }
 
     /** One key manager as the factory that the server asks for. */
-    private static final class OneKey extends KeyManagerFactory {
-        OneKey(KeyManager manager) {
-            super(new One(manager), null, "one");
+    private static final class FixedKeyManagerFactory extends KeyManagerFactory {
+        FixedKeyManagerFactory(KeyManager manager) {
+            super(new FixedKeyManagerSpi(manager), null, "one");
         }
     }
 
-    private static final class One extends KeyManagerFactorySpi {
+    private static final class FixedKeyManagerSpi extends KeyManagerFactorySpi {
         private final KeyManager manager;
 
-        One(KeyManager manager) {
+        FixedKeyManagerSpi(KeyManager manager) {
             this.manager = manager;
         }
 

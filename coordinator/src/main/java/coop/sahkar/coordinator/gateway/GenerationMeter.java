@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.usage.UsageDesk;
 import coop.sahkar.coordinator.usage.UsageMeter;
+import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.proto.v1.GenerateRequest;
@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * stages earn by that if a coordinator has signed the route. Owned by one thread.
  */
 final class GenerationMeter {
-    private final UsageDesk desk;
+    private final UsageService desk;
     private final UsageMeter meter;
     private int heardBefore;
     private @Nullable Ticket route;
@@ -21,7 +21,7 @@ final class GenerationMeter {
     /**
      * What a generation that goes on here had delivered elsewhere, its prompt too, counts there.
      */
-    GenerationMeter(UsageDesk desk, String account, GenerateRequest request) {
+    GenerationMeter(UsageService desk, String account, GenerateRequest request) {
         this.desk = desk;
         this.heardBefore = request.getResume().getHeardTokens();
         boolean begun = heardBefore + request.getResume().getCommittedCount() > 0;

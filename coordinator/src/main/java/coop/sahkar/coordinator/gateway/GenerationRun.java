@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.routing.Prospect;
-import coop.sahkar.coordinator.routing.RepairWish;
-import coop.sahkar.coordinator.routing.RouteAnswer;
-import coop.sahkar.coordinator.routing.RouteWish;
+import coop.sahkar.coordinator.routing.RepairQuery;
+import coop.sahkar.coordinator.routing.RouteOutlook;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteResult;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.ExtendedSampling;
 import coop.sahkar.proto.Problem;
@@ -33,7 +33,7 @@ import org.slf4j.LoggerFactory;
  * for an event when the reader asks for one, so a slow reader holds back the head and nothing is
  * buffered here.
  */
-final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
+final class GenerationRun implements HeadCall.Receiver, AdmissionController.Applicant {
     private static final Logger LOG = LoggerFactory.getLogger(GenerationRun.class);
 
     private final GenerationRunner runner;
@@ -41,17 +41,17 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
     private final Caller caller;
     private final @Nullable Deadline deadline;
     private final GenerationListener listener;
-    private final Patience patience;
+    private final GatewayTimeouts patience;
     private ResumePlan plan;
     private final SynchronizationContext turn;
     private final GenerationMeter meter;
-    private final HeadWatch watching = new HeadWatch();
-    private @Nullable NextTurn nextTurn;
-    private final GoingOn goingOn;
+    private final HeadMonitor watching = new HeadMonitor();
+    private @Nullable PrefixReuse nextTurn;
+    private final CoordinatorFailover goingOn;
 
     private SynchronizationContext.@Nullable ScheduledHandle watch;
     private @Nullable HeadCall head;
-    private final LeavingHead leaving = new LeavingHead();
+    private final HeadHandover leaving = new HeadHandover();
     private int positions;
     private boolean mayResize;
     private boolean asked;
@@ -73,7 +73,7 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         this.listener = listener;
         this.patience = runner.patience();
         this.meter = runner.meter(caller.account(), request);
-        this.goingOn = new GoingOn(runner, request);
+        this.goingOn = new CoordinatorFailover(runner, request);
         this.plan = goingOn.plan(patience, now());
         int estimate = runner.sizer().estimate(request);
         int tierLimit = caller.tier().contextTokens();
@@ -149,13 +149,14 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
     }
 
     @Override
-    public void routed(RouteAnswer answer) {
+    public void routed(RouteResult answer) {
         turn.execute(() -> {
             switch (answer) {
-                case RouteAnswer.Found(var route) when done ->
+                case RouteResult.Found(var route) when done ->
                         runner.routes().release(route.ticket().ticket());
-                case RouteAnswer.Found(var route) -> dial(route.ticket());
-                case RouteAnswer.None(var problem, var _) -> end(Problems.failedEvent(problem, ""));
+                case RouteResult.Found(var route) -> dial(route.ticket());
+                case RouteResult.NoRoute(var problem, var _) ->
+                        end(Problems.failedEvent(problem, ""));
             }
         });
     }
@@ -166,18 +167,18 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
             return;
         }
         switch (another()) {
-            case RouteAnswer.Found(var route) -> dial(route.ticket());
-            case RouteAnswer.None(var problem, var prospect) ->
-                    follow(plan.noRoute(problem, prospect == Prospect.HEALING, now()), "");
+            case RouteResult.Found(var route) -> dial(route.ticket());
+            case RouteResult.NoRoute(var problem, var prospect) ->
+                    follow(plan.noRoute(problem, prospect == RouteOutlook.HEALING, now()), "");
         }
     }
 
     /** A first route, or one that keeps what is left of the last: it holds the session. */
-    private RouteAnswer another() {
+    private RouteResult another() {
         Set<String> avoid = plan.avoid(now());
         Ticket before = plan.ticket();
         if (before == null) {
-            return Admission.draw(runner.routes(), wish(avoid));
+            return AdmissionController.draw(runner.routes(), wish(avoid));
         }
         int epoch = plan.nextEpoch();
         String why =
@@ -185,15 +186,17 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
                         plan.computeFault(), "the head or its coordinator was lost");
         runner.repairLog()
                 .begun(before.session(), before.modelId(), epoch, List.copyOf(avoid), why);
-        RepairWish.Head former =
-                plan.headWithoutSpare() ? RepairWish.Head.SHOULD_GO : RepairWish.Head.MAY_GO;
-        return goingOn.repair(new RepairWish(before, avoid, epoch, former));
+        RepairQuery.HeadPolicy former =
+                plan.headWithoutSpare()
+                        ? RepairQuery.HeadPolicy.SHOULD_GO
+                        : RepairQuery.HeadPolicy.MAY_GO;
+        return goingOn.repair(new RepairQuery(before, avoid, epoch, former));
     }
 
     /** What is wanted of a first route. */
-    private RouteWish wish(Set<String> avoid) {
-        RouteWish fresh =
-                new RouteWish(
+    private RouteQuery wish(Set<String> avoid) {
+        RouteQuery fresh =
+                new RouteQuery(
                         request.getModel(),
                         positions,
                         avoid,
@@ -219,8 +222,8 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         Set<String> avoid = new TreeSet<>(plan.avoid(now));
         avoid.add(call.workerId());
         int epoch = plan.nextEpoch();
-        RepairWish away = new RepairWish(before, avoid, epoch, RepairWish.Head.MAY_GO);
-        if (runner.repairs().repair(away) instanceof RouteAnswer.Found(var route)) {
+        RepairQuery away = new RepairQuery(before, avoid, epoch, RepairQuery.HeadPolicy.MAY_GO);
+        if (runner.repairs().repair(away) instanceof RouteResult.Found(var route)) {
             String why = "head " + call.workerId() + " is leaving";
             runner.repairLog()
                     .begun(before.session(), before.modelId(), epoch, List.copyOf(avoid), why);
@@ -325,8 +328,8 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
             }
             end(event.toBuilder().setFinished(plan.finish(event.getFinished())).build());
         } else {
-            ResumePlan.Taken taken = plan.take(event);
-            if (!(taken instanceof ResumePlan.Taken.Breach)) {
+            ResumePlan.EventAction taken = plan.take(event);
+            if (!(taken instanceof ResumePlan.EventAction.Violation)) {
                 meter.heard(event, plan.ticket(), now());
             }
             pass(call, event, taken);
@@ -348,22 +351,22 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         }
     }
 
-    private void pass(HeadCall call, GenerationEvent said, ResumePlan.Taken taken) {
+    private void pass(HeadCall call, GenerationEvent said, ResumePlan.EventAction taken) {
         switch (taken) {
-            case ResumePlan.Taken.Pass(var event) -> {
+            case ResumePlan.EventAction.Forward(var event) -> {
                 if (nextTurn != null) {
                     nextTurn.heard(event);
                 }
                 deliver(event.hasStarted() ? goingOn.started(event, plan) : event);
             }
-            case ResumePlan.Taken.Swallow() -> {
+            case ResumePlan.EventAction.Drop() -> {
                 if (said.hasStarted() || said.hasRerouted()) {
                     deliver(goingOn.rerouted(plan));
                 } else {
                     call.request();
                 }
             }
-            case ResumePlan.Taken.Breach(var sentence) -> {
+            case ResumePlan.EventAction.Violation(var sentence) -> {
                 String worker = call.workerId();
                 hangUp("it broke the protocol");
                 failed(Problems.lost("Worker " + worker + " " + sentence + "."), worker);
@@ -404,16 +407,16 @@ final class GenerationRun implements HeadCall.Receiver, Admission.Applicant {
         follow(plan.failed(problem, worker, now()), worker);
     }
 
-    private void follow(ResumePlan.Next next, String worker) {
+    private void follow(ResumePlan.Decision next, String worker) {
         switch (next) {
-            case ResumePlan.Next.TryAgain(int pause) -> {
+            case ResumePlan.Decision.Retry(int pause) -> {
                 if (pause == 0) {
                     turn.execute(this::draw);
                 } else {
                     turn.schedule(this::draw, pause, TimeUnit.MILLISECONDS, runner.timer());
                 }
             }
-            case ResumePlan.Next.GiveUp(var problem) -> {
+            case ResumePlan.Decision.GiveUp(var problem) -> {
                 String cause = plan.computeFault();
                 if (cause != null && ComputeFaults.matches(problem)) {
                     runner.modelFailed(modelId(), cause);

@@ -1,10 +1,10 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.Secret;
+import coop.sahkar.coordinator.HmacSecret;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.routing.RepairDesk;
-import coop.sahkar.coordinator.routing.Repairs;
-import coop.sahkar.coordinator.routing.RouteDesk;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RelayEndpoint;
 import coop.sahkar.proto.RouteStage;
@@ -26,35 +26,36 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Runs generations for HTTP and gRPC alike, each from the request to the last event. Who is let in
- * when, its {@link Admission} says. Thread-safe.
+ * when, its {@link AdmissionController} says. Thread-safe.
  */
 final class GenerationRunner implements AutoCloseable {
     private final GatewayPool pool;
-    private final Patience patience;
-    private final ModelFinder models;
+    private final GatewayTimeouts patience;
+    private final ModelResolver models;
     private final HeadChannels heads;
     private final Time time;
     private final ScheduledExecutorService timer;
-    private final Admission admission;
-    private final SessionSizer sizer = new SessionSizer(new HeadQuestions(this));
-    private final Conversations conversations = new Conversations(GatewayLimits.MAX_RESTING_CHATS);
-    private final Secret chatKey = Secret.draw(new SecureRandom());
+    private final AdmissionController admission;
+    private final SessionSizer sizer = new SessionSizer(new TokenizerClient(this));
+    private final PrefixCacheIndex conversations =
+            new PrefixCacheIndex(GatewayLimits.MAX_RESTING_CHATS);
+    private final HmacSecret chatKey = HmacSecret.draw(new SecureRandom());
     private final Set<GenerationRun> running = ConcurrentHashMap.newKeySet();
     private final CountDownLatch drained = new CountDownLatch(1);
     private volatile boolean closing;
 
-    GenerationRunner(GatewayPool pool, Patience patience) {
-        this(pool, patience, new ModelFinder(pool, Map.of()));
+    GenerationRunner(GatewayPool pool, GatewayTimeouts patience) {
+        this(pool, patience, new ModelResolver(pool, Map.of()));
     }
 
-    GenerationRunner(GatewayPool pool, Patience patience, ModelFinder models) {
+    GenerationRunner(GatewayPool pool, GatewayTimeouts patience, ModelResolver models) {
         this.models = models;
         this.pool = pool;
         this.time = pool.time();
         this.timer = time.newScheduler("gateway-timer");
         this.patience = patience.stretched(time);
         this.heads = new HeadChannels(pool.transport(), time);
-        this.admission = new Admission(pool, timer, time::monotonicMillis);
+        this.admission = new AdmissionController(pool, timer, time::monotonicMillis);
     }
 
     /**
@@ -96,7 +97,7 @@ final class GenerationRunner implements AutoCloseable {
     }
 
     /** Finds models by what callers call them. */
-    ModelFinder models() {
+    ModelResolver models() {
         return models;
     }
 
@@ -165,15 +166,15 @@ final class GenerationRunner implements AutoCloseable {
     }
 
     /** Where earlier turns of a request rest, and where this one will; null where none may. */
-    @Nullable NextTurn nextTurn(Caller caller, GenerateRequest request) {
+    @Nullable PrefixReuse nextTurn(Caller caller, GenerateRequest request) {
         int restMillis = restMillis();
         if (restMillis == 0) {
             return null;
         }
-        return NextTurn.of(
+        return PrefixReuse.of(
                 conversations,
-                Trail.of(chatKey, caller.account(), request),
-                Opening.of(chatKey, caller, request),
+                PrefixHasher.of(chatKey, caller.account(), request),
+                SharedPrefix.of(chatKey, caller, request),
                 restMillis,
                 time.monotonicMillis());
     }
@@ -192,7 +193,7 @@ final class GenerationRunner implements AutoCloseable {
         return time;
     }
 
-    Admission admission() {
+    AdmissionController admission() {
         return admission;
     }
 
@@ -200,7 +201,7 @@ final class GenerationRunner implements AutoCloseable {
         return sizer;
     }
 
-    RouteDesk routes() {
+    RouteSelector routes() {
         return pool.routes();
     }
 
@@ -212,11 +213,11 @@ final class GenerationRunner implements AutoCloseable {
                 .orElse(stage.endpoint());
     }
 
-    RepairDesk repairs() {
+    RouteRepairer repairs() {
         return pool.repairs();
     }
 
-    Repairs repairLog() {
+    RepairTracker repairLog() {
         return pool.repairLog();
     }
 
@@ -228,7 +229,7 @@ final class GenerationRunner implements AutoCloseable {
         pool.modelResponded(modelId);
     }
 
-    Patience patience() {
+    GatewayTimeouts patience() {
         return patience;
     }
 

@@ -1,8 +1,8 @@
 package coop.sahkar.coordinator.gateway;
 
 import com.linecorp.armeria.server.ServiceRequestContext;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.Wire;
 import coop.sahkar.proto.v1.CountTokensReply;
@@ -29,20 +29,20 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     private final RandomGenerator random = new SecureRandom();
     private final GenerationRunner runner;
     private final GatewayMetrics metrics;
-    private final Doorkeeper doorkeeper;
-    private final Turnstile turnstile;
-    private final HeadQuestions heads;
+    private final ApiKeyAuthenticator doorkeeper;
+    private final RateLimiter turnstile;
+    private final TokenizerClient heads;
 
     GenerationService(
             GenerationRunner runner,
             GatewayMetrics metrics,
-            Doorkeeper doorkeeper,
-            Turnstile turnstile) {
+            ApiKeyAuthenticator doorkeeper,
+            RateLimiter turnstile) {
         this.runner = runner;
         this.metrics = metrics;
         this.doorkeeper = doorkeeper;
         this.turnstile = turnstile;
-        this.heads = new HeadQuestions(runner);
+        this.heads = new TokenizerClient(runner);
     }
 
     @Override
@@ -58,40 +58,47 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
             outside.getResumeBuilder().clearHeardTokens(); // a gateway's own word
             completed = outside.build();
         }
-        Reader reader = new Reader((ServerCallStreamObserver<GenerationEvent>) observer);
+        StreamListener reader =
+                new StreamListener((ServerCallStreamObserver<GenerationEvent>) observer);
         ServiceRequestContext context = ServiceRequestContext.current();
-        switch (Accounts.identify(doorkeeper, context)) {
-            case Doorkeeper.Entry.Refused(Problem problem) -> reader.refuse(problem);
-            case Doorkeeper.Entry.Known(Caller caller) ->
+        switch (Callers.identify(doorkeeper, context)) {
+            case ApiKeyAuthenticator.Result.Refused(Problem problem) -> reader.refuse(problem);
+            case ApiKeyAuthenticator.Result.Accepted(Caller caller) ->
                     settle(completed, caller, deadline(context), reader);
         }
     }
 
     private static GenerateRequest withPairedCalls(GenerateRequest request) {
         return request.hasChat()
-                ? request.toBuilder().setChat(CallHistory.paired(request.getChat())).build()
+                ? request.toBuilder().setChat(ToolCallHistory.paired(request.getChat())).build()
                 : request;
     }
 
     private void settle(
-            GenerateRequest request, Caller caller, @Nullable Deadline deadline, Reader reader) {
+            GenerateRequest request,
+            Caller caller,
+            @Nullable Deadline deadline,
+            StreamListener reader) {
         try {
-            start(AskedForm.settled(request), caller, deadline, reader);
-        } catch (RefusedRequest refused) {
+            start(GrpcResponseFormat.settled(request), caller, deadline, reader);
+        } catch (InvalidRequestException refused) {
             reader.refuse(refused.problem());
         }
     }
 
     private void start(
-            GenerateRequest request, Caller caller, @Nullable Deadline deadline, Reader reader) {
+            GenerateRequest request,
+            Caller caller,
+            @Nullable Deadline deadline,
+            StreamListener reader) {
         var _ =
                 turnstile
                         .enter(caller, request, 1)
                         .thenAccept(turn -> {
                             switch (turn) {
-                                case Turnstile.Turn.Refused(Problem problem, var _) ->
+                                case RateLimiter.Decision.Rejected(Problem problem, var _) ->
                                         reader.refuse(problem);
-                                case Turnstile.Turn.Entered(Passage passage, var _) ->
+                                case RateLimiter.Decision.Granted(Permit passage, var _) ->
                                         runner.start(
                                                 request,
                                                 caller,
@@ -103,9 +110,10 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
 
     @Override
     public void countTokens(GenerateRequest request, StreamObserver<CountTokensReply> observer) {
-        switch (Accounts.identify(doorkeeper, ServiceRequestContext.current())) {
-            case Doorkeeper.Entry.Refused(Problem problem) -> told(observer, uncounted(problem));
-            case Doorkeeper.Entry.Known(Caller caller) -> {
+        switch (Callers.identify(doorkeeper, ServiceRequestContext.current())) {
+            case ApiKeyAuthenticator.Result.Refused(Problem problem) ->
+                    told(observer, uncounted(problem));
+            case ApiKeyAuthenticator.Result.Accepted(Caller caller) -> {
                 var _ =
                         turnstile
                                 .question(caller)
@@ -116,9 +124,9 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     }
 
     private CompletableFuture<CountTokensReply> counted(
-            GenerateRequest request, Turnstile.Turn turn) {
+            GenerateRequest request, RateLimiter.Decision turn) {
         Problem wrong =
-                turn instanceof Turnstile.Turn.Refused(Problem limited, var _)
+                turn instanceof RateLimiter.Decision.Rejected(Problem limited, var _)
                         ? limited
                         : RequestRules.check(RequestRules.completed(request, 1));
         if (wrong != null) {
@@ -170,12 +178,12 @@ final class GenerationService extends GenerationGrpc.GenerationImplBase {
     }
 
     /** Writes events to one call, and asks for the next when the call has taken the last. */
-    private static final class Reader implements GenerationListener {
+    private static final class StreamListener implements GenerationListener {
         private final ServerCallStreamObserver<GenerationEvent> call;
         private final AtomicBoolean owesNext = new AtomicBoolean();
         private volatile @Nullable GenerationRun run;
 
-        Reader(ServerCallStreamObserver<GenerationEvent> call) {
+        StreamListener(ServerCallStreamObserver<GenerationEvent> call) {
             this.call = call;
             call.setOnReadyHandler(this::ready);
             call.setOnCancelHandler(this::gone);

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.Secret;
+import coop.sahkar.coordinator.HmacSecret;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import javax.crypto.Mac;
@@ -9,7 +9,7 @@ import javax.crypto.Mac;
 final class HashChain {
     private final Mac mac;
 
-    HashChain(Secret key) {
+    HashChain(HmacSecret key) {
         this.mac = key.mac();
     }
 

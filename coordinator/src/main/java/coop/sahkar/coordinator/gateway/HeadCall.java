@@ -32,7 +32,7 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
     private final String endpoint;
     private final Receiver receiver;
     private final Time time;
-    private @Nullable HeadLine channel;
+    private @Nullable HeadConnection channel;
     private SignedTicket ticket = SignedTicket.getDefaultInstance();
     private @Nullable ClientCallStreamObserver<RunRequest> stream;
 
@@ -52,7 +52,7 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
     }
 
     /** Starts the call; the deadline is passed on so that the head gives up in time too. */
-    void start(HeadLine channel, RunRequest request, @Nullable Deadline deadline) {
+    void start(HeadConnection channel, RunRequest request, @Nullable Deadline deadline) {
         this.channel = channel;
         this.ticket = request.getTicket();
         HeadGrpc.HeadStub stub = HeadGrpc.newStub(channel);
@@ -70,14 +70,14 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
      * @param answer true if it is; called once, on any thread
      */
     void probe(long answerMillis, ScheduledExecutorService timer, Consumer<Boolean> answer) {
-        HeadLine line = channel;
+        HeadConnection line = channel;
         if (line == null) {
             answer.accept(false);
             return;
         }
         long before = line.heard();
-        HeadInquiry inquiry =
-                new HeadInquiry(
+        LivenessProbe inquiry =
+                new LivenessProbe(
                         () -> line.heard() > before,
                         line::whenCaughtUp,
                         then -> {
@@ -90,12 +90,12 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
                         answer);
         HeadGrpc.newStub(line)
                 .withDeadlineAfter(time.stretch(GatewayLimits.PROBE_MILLIS), TimeUnit.MILLISECONDS)
-                .probe(HeadProbe.getDefaultInstance(), new Presence(inquiry));
+                .probe(HeadProbe.getDefaultInstance(), new ProbeObserver(inquiry));
         inquiry.asked();
     }
 
     /** Hears whether a head is there. One that does not know the question is. */
-    private record Presence(HeadInquiry inquiry) implements StreamObserver<HeadProbeAnswer> {
+    private record ProbeObserver(LivenessProbe inquiry) implements StreamObserver<HeadProbeAnswer> {
         @Override
         public void onNext(HeadProbeAnswer here) {}
 
@@ -120,18 +120,20 @@ final class HeadCall implements ClientResponseObserver<RunRequest, GenerationEve
 
     /** Hangs up for good; the head frees the session in all stages. */
     void cancel(String why) {
-        HeadLine there = channel;
+        HeadConnection there = channel;
         if (there != null && stream != null) {
             HeadGrpc.newStub(there)
                     .withDeadlineAfter(
                             time.stretch(GatewayLimits.STOP_MILLIS), TimeUnit.MILLISECONDS)
-                    .stop(StopRequest.newBuilder().setTicket(ticket).build(), new Heedless());
+                    .stop(
+                            StopRequest.newBuilder().setTicket(ticket).build(),
+                            new IgnoringObserver());
         }
         abandon(why);
     }
 
     /** Where the word does not get through, the head stops by itself in some seconds. */
-    private static final class Heedless implements StreamObserver<StopReply> {
+    private static final class IgnoringObserver implements StreamObserver<StopReply> {
         @Override
         public void onNext(StopReply reply) {}
 

@@ -17,8 +17,8 @@ import java.util.concurrent.TimeUnit;
  * there are too many. Dropping lets the calls of a connection end first. Thread-safe.
  */
 final class HeadChannels implements AutoCloseable {
-    private final LinkedHashMap<Peer, HeadLine> byPeer = new LinkedHashMap<>(16, 0.75f, true);
-    private final HeadLoops loops = new HeadLoops();
+    private final LinkedHashMap<Peer, HeadConnection> byPeer = new LinkedHashMap<>(16, 0.75f, true);
+    private final HeadEventLoops loops = new HeadEventLoops();
     private final Transport transport;
     private final Time time;
     private boolean closed;
@@ -40,16 +40,16 @@ final class HeadChannels implements AutoCloseable {
      * @param endpoint {@code host:port}
      * @throws IllegalArgumentException if it is not one
      */
-    synchronized HeadLine to(String workerId, String endpoint) {
+    synchronized HeadConnection to(String workerId, String endpoint) {
         if (closed) {
             throw new IllegalStateException("the gateway is closed");
         }
         Peer peer = new Peer(workerId, endpoint);
-        HeadLine known = byPeer.get(peer);
+        HeadConnection known = byPeer.get(peer);
         if (known != null) {
             return known;
         }
-        HeadLine made = new HeadLine(connect(peer), loops);
+        HeadConnection made = new HeadConnection(connect(peer), loops);
         byPeer.put(peer, made);
         if (byPeer.size() > GatewayLimits.MAX_HEAD_CHANNELS) {
             byPeer.pollFirstEntry().getValue().shutdown();
@@ -59,7 +59,7 @@ final class HeadChannels implements AutoCloseable {
 
     /** Forgets a connection that failed, so that the next call does not wait out its back-off. */
     synchronized void drop(String workerId, String endpoint) {
-        HeadLine failed = byPeer.remove(new Peer(workerId, endpoint));
+        HeadConnection failed = byPeer.remove(new Peer(workerId, endpoint));
         if (failed != null) {
             failed.shutdown();
         }
@@ -67,13 +67,13 @@ final class HeadChannels implements AutoCloseable {
 
     @Override
     public void close() {
-        List<HeadLine> open;
+        List<HeadConnection> open;
         synchronized (this) {
             closed = true;
             open = new ArrayList<>(byPeer.values());
             byPeer.clear();
         }
-        open.forEach(HeadLine::shutdownNow);
+        open.forEach(HeadConnection::shutdownNow);
         loops.close();
     }
 

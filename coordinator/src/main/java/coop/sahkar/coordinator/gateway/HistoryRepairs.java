@@ -35,11 +35,11 @@ final class HistoryRepairs {
      * Reports a fault that the caller goes on to repair.
      *
      * @param problem completes a sentence that begins with {@code field}
-     * @throws RefusedRequest if the fault is in the latest turn
+     * @throws InvalidRequestException if the fault is in the latest turn
      */
     void refuseIfLatest(String field, String problem) {
         if (inLatestTurn) {
-            throw new RefusedRequest(field, field + " " + problem);
+            throw new InvalidRequestException(field, field + " " + problem);
         }
         repaired();
     }

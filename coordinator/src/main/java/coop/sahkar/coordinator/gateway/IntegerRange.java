@@ -20,7 +20,7 @@ record IntegerRange(long low, long high) {
      *
      * @return null if they ask for none
      */
-    static @Nullable IntegerRange of(Fields fields, String at) {
+    static @Nullable IntegerRange of(JsonFields fields, String at) {
         OptionalLong minimum = bound(fields, "minimum", at);
         OptionalLong above = bound(fields, "exclusiveMinimum", at);
         OptionalLong maximum = bound(fields, "maximum", at);
@@ -31,12 +31,12 @@ record IntegerRange(long low, long high) {
         long low = Math.max(minimum.orElse(-MOST), Math.max(-MOST, above.orElse(-MOST - 1) + 1));
         long high = Math.min(maximum.orElse(MOST), Math.min(MOST, below.orElse(MOST + 1) - 1));
         if (low > high) {
-            throw new RefusedRequest(at + ".minimum", at + " allows no integer at all.");
+            throw new InvalidRequestException(at + ".minimum", at + " allows no integer at all.");
         }
         return new IntegerRange(low, high);
     }
 
-    private static OptionalLong bound(Fields fields, String word, String at) {
+    private static OptionalLong bound(JsonFields fields, String word, String at) {
         OptionalLong given = fields.whole(word, at + "." + word, Long.MIN_VALUE, Long.MAX_VALUE);
         return given.isEmpty()
                 ? given

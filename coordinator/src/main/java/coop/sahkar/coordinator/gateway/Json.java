@@ -39,22 +39,23 @@ final class Json {
     /**
      * Reads a request's body.
      *
-     * @throws RefusedRequest if it is not one JSON object; the sentence quotes nothing of it
+     * @throws InvalidRequestException if it is not one JSON object; the sentence quotes nothing of
+     *     it
      */
     static ObjectNode object(byte[] body) {
         if (body.length == 0) {
-            throw new RefusedRequest("", "The request has no body; send a JSON object.");
+            throw new InvalidRequestException("", "The request has no body; send a JSON object.");
         }
         JsonNode node;
         try {
             node = MAPPER.readTree(body);
         } catch (JacksonException malformed) {
-            throw new RefusedRequest("", malformedSentence(malformed));
+            throw new InvalidRequestException("", malformedSentence(malformed));
         }
         if (node instanceof ObjectNode object) {
             return object;
         }
-        throw new RefusedRequest("", "The request's body must be a JSON object.");
+        throw new InvalidRequestException("", "The request's body must be a JSON object.");
     }
 
     /** The top-level field in which parsing fails; empty if there is none. */

@@ -33,7 +33,7 @@ abstract class JsonService implements HttpService {
     }
 
     private static HttpResponse refused(ServiceRequestContext context, int status, String why) {
-        return Dialect.of(context.path()).plain(status, why, null);
+        return ApiDialect.of(context.path()).plain(status, why, null);
     }
 
     /** Some clients compress what they send. */
@@ -51,7 +51,7 @@ abstract class JsonService implements HttpService {
         try (InputStream packed = new GZIPInputStream(whole.content().toInputStream())) {
             byte[] body = packed.readNBytes(GatewayLimits.MAX_REQUEST_BYTES + 1);
             return body.length > GatewayLimits.MAX_REQUEST_BYTES
-                    ? ErrorPages.page(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path())
+                    ? HttpErrorHandler.page(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path())
                     : answer(
                             context,
                             AggregatedHttpRequest.of(whole.headers(), HttpData.wrap(body)));

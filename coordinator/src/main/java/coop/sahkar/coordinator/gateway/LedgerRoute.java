@@ -3,10 +3,10 @@ package coop.sahkar.coordinator.gateway;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
-import coop.sahkar.coordinator.accounts.AccountDesk;
+import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.control.LedgerPages;
-import coop.sahkar.coordinator.gateway.DeskService.Asked;
-import coop.sahkar.coordinator.page.Sight;
+import coop.sahkar.coordinator.gateway.AdminEndpoint.AdminRequest;
+import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.LedgerAccount;
@@ -26,31 +26,32 @@ import tools.jackson.databind.node.ObjectNode;
 final class LedgerRoute {
     static final String PATH = "/v1/ledger";
 
-    private final AccountDesk desk;
-    private final Onlookers onlookers;
+    private final AccountService desk;
+    private final VisibilityPolicy onlookers;
 
-    LedgerRoute(AccountDesk desk, Onlookers onlookers) {
+    LedgerRoute(AccountService desk, VisibilityPolicy onlookers) {
         this.desk = desk;
         this.onlookers = onlookers;
     }
 
     HttpService service() {
-        return new DeskService(Map.of(HttpMethod.GET, this::read));
+        return new AdminEndpoint(Map.of(HttpMethod.GET, this::read));
     }
 
-    private HttpResponse read(Asked asked) {
-        Sight sight = onlookers.sight(asked.caller());
+    private HttpResponse read(AdminRequest asked) {
+        PageVisibility sight = onlookers.sight(asked.caller());
         String account = asked.context().queryParam("account");
-        if (sight == Sight.NOTHING || (account != null && sight != Sight.NAMES)) {
+        if (sight == PageVisibility.NOTHING || (account != null && sight != PageVisibility.NAMES)) {
             return OpenAiErrors.response(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
                             "The books are open to callers with an API key only."));
         }
         if (account != null && !AccountName.valid(account)) {
-            throw new RefusedRequest("account", "No account of the ledger can be called so.");
+            throw new InvalidRequestException(
+                    "account", "No account of the ledger can be called so.");
         }
-        PageWish wish = PageWish.read(asked.context());
+        PageRequest wish = PageRequest.read(asked.context());
         boolean givers = "true".equals(asked.context().queryParam("givers"));
         LedgerPart.Builder books = LedgerPart.newBuilder();
         new LedgerPages(
@@ -64,7 +65,7 @@ final class LedgerRoute {
     }
 
     /** What somebody who sees this much calls an account: machines and people have names. */
-    private String seen(String account, Sight sight) {
+    private String seen(String account, PageVisibility sight) {
         if (account.startsWith(AccountName.WORKER)) {
             String worker = account.substring(AccountName.WORKER.length());
             return AccountName.WORKER + onlookers.names().seen(worker, sight);
@@ -75,7 +76,10 @@ final class LedgerRoute {
     }
 
     private ObjectNode json(
-            LedgerPart.Builder books, boolean givers, PageWish wish, UnaryOperator<String> names) {
+            LedgerPart.Builder books,
+            boolean givers,
+            PageRequest wish,
+            UnaryOperator<String> names) {
         ObjectNode json = Json.object().put("object", "ledger");
         LedgerHead head = books.getHead();
         json.put("at", head.getAtMillis() / 1_000);

@@ -23,7 +23,7 @@ final class LogitBiasReader {
 
     private LogitBiasReader() {}
 
-    static void read(Fields fields, SamplingMessage.Builder sampling) {
+    static void read(JsonFields fields, SamplingMessage.Builder sampling) {
         JsonNode bias = fields.get(BIAS);
         if (bias != null && !bias.equals(Json.text(""))) { // an empty form field
             readBias(bias, sampling);
@@ -66,7 +66,8 @@ final class LogitBiasReader {
         List<String> ids =
                 bans.isArray()
                         ? bans.valueStream().map(id -> id.asString("?")).toList()
-                        : List.of(Fields.text(bans, BANS).split(",", Limits.MAX_LOGIT_BIAS + 1));
+                        : List.of(
+                                JsonFields.text(bans, BANS).split(",", Limits.MAX_LOGIT_BIAS + 1));
         requireFew(ids.size(), BANS);
         for (String id : ids) {
             if (!id.isBlank()) {
@@ -81,7 +82,7 @@ final class LogitBiasReader {
     }
 
     private static void addText(SamplingMessage.Builder sampling, JsonNode key, float bias) {
-        String text = Fields.text(key, BIAS);
+        String text = JsonFields.text(key, BIAS);
         if (!text.isEmpty()) {
             sampling.addTextBiasBuilder().setText(text).setBias(bias);
         }
@@ -94,7 +95,7 @@ final class LogitBiasReader {
         if (value.isNumber() && Math.abs(value.asDouble(Double.NaN)) <= LogitBias.MAX) {
             return (float) value.asDouble();
         }
-        throw new RefusedRequest(
+        throw new InvalidRequestException(
                 BIAS,
                 "A logit_bias value must be a number from -100 to 100, or false to ban a token.");
     }
@@ -108,20 +109,20 @@ final class LogitBiasReader {
         } catch (NumberFormatException _) {
             // Refused below.
         }
-        throw new RefusedRequest(
+        throw new InvalidRequestException(
                 field, "A token id in %s must be a whole number, 0 or more.".formatted(field));
     }
 
     private static void requireFew(int count, String field) {
         if (count > Limits.MAX_LOGIT_BIAS) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     field,
                     "%s may name at most %d tokens.".formatted(field, Limits.MAX_LOGIT_BIAS));
         }
     }
 
-    private static RefusedRequest malformed() {
-        return new RefusedRequest(
+    private static InvalidRequestException malformed() {
+        return new InvalidRequestException(
                 BIAS,
                 "logit_bias must be an object such as {\"42\": -5} or an array such as [[42, -5], [\"text\", false]].");
     }

@@ -3,11 +3,11 @@ package coop.sahkar.coordinator.gateway;
 import com.linecorp.armeria.common.HttpMethod;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.HttpService;
-import coop.sahkar.coordinator.accounts.AccountDesk;
-import coop.sahkar.coordinator.gateway.DeskService.Asked;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.gateway.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.operator.OperatorTools;
 import coop.sahkar.coordinator.operator.Publication;
-import coop.sahkar.coordinator.operator.Publications;
+import coop.sahkar.coordinator.operator.PublicationManager;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.ModelStatus;
 import java.util.LinkedHashMap;
@@ -21,12 +21,12 @@ final class MachineRoutes implements AutoCloseable {
 
     private final Time time;
     private final OperatorTools tools;
-    private final Publications publications;
+    private final PublicationManager publications;
 
     MachineRoutes(GatewayPool pool) {
         this.time = pool.time();
         this.tools = pool.tools();
-        this.publications = new Publications(tools, id -> ready(pool, id), time);
+        this.publications = new PublicationManager(tools, id -> ready(pool, id), time);
     }
 
     private static Optional<Boolean> ready(GatewayPool pool, String modelId) {
@@ -40,15 +40,15 @@ final class MachineRoutes implements AutoCloseable {
     Map<String, HttpService> services() {
         return Map.of(
                 "/v1/findings",
-                new DeskService(Map.of(HttpMethod.GET, this::findings)),
+                new AdminEndpoint(Map.of(HttpMethod.GET, this::findings)),
                 "/v1/publications",
-                new DeskService(Map.of(HttpMethod.GET, this::list, HttpMethod.POST, this::begin)),
+                new AdminEndpoint(Map.of(HttpMethod.GET, this::list, HttpMethod.POST, this::begin)),
                 "/v1/publications/{id}",
-                new DeskService(Map.of(HttpMethod.DELETE, this::stop)));
+                new AdminEndpoint(Map.of(HttpMethod.DELETE, this::stop)));
     }
 
-    private HttpResponse findings(Asked asked) {
-        AccountDesk.mustOperate(asked.caller(), "looks for faults");
+    private HttpResponse findings(AdminRequest asked) {
+        AccountService.mustOperate(asked.caller(), "looks for faults");
         try {
             Map<String, Object> fields = new LinkedHashMap<>();
             fields.put("object", "list");
@@ -61,8 +61,8 @@ final class MachineRoutes implements AutoCloseable {
         }
     }
 
-    private HttpResponse list(Asked asked) {
-        AccountDesk.mustOperate(asked.caller(), "publishes models");
+    private HttpResponse list(AdminRequest asked) {
+        AccountService.mustOperate(asked.caller(), "publishes models");
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("object", "list");
         fields.put("files", tools.files());
@@ -70,18 +70,18 @@ final class MachineRoutes implements AutoCloseable {
         return Json.response(200, fields);
     }
 
-    private HttpResponse begin(Asked asked) {
-        AccountDesk.mustOperate(asked.caller(), "publishes models");
+    private HttpResponse begin(AdminRequest asked) {
+        AccountService.mustOperate(asked.caller(), "publishes models");
         String model = asked.body().text("model", "").strip();
         if (model.length() > LONGEST_NAME || !model.matches("\\P{Cntrl}+")) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "model", "model is a file of this machine, or hf.co/USER/REPO:Q4_K_M.");
         }
         return Json.response(200, json(publications.begin(model)));
     }
 
-    private HttpResponse stop(Asked asked) {
-        AccountDesk.mustOperate(asked.caller(), "publishes models");
+    private HttpResponse stop(AdminRequest asked) {
+        AccountService.mustOperate(asked.caller(), "publishes models");
         return Json.response(200, json(publications.stop(asked.named("id"))));
     }
 

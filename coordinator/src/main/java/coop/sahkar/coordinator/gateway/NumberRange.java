@@ -29,7 +29,7 @@ record NumberRange(BigDecimal low, BigDecimal high) {
      *
      * @return null if they ask for none
      */
-    static @Nullable NumberRange of(Fields fields, String at) {
+    static @Nullable NumberRange of(JsonFields fields, String at) {
         BigDecimal low = bound(fields, "minimum", at);
         BigDecimal above = bound(fields, "exclusiveMinimum", at);
         BigDecimal high = bound(fields, "maximum", at);
@@ -48,16 +48,16 @@ record NumberRange(BigDecimal low, BigDecimal high) {
         least = least.max(MOST.negate());
         most = most.min(MOST);
         if (least.compareTo(most) > 0) {
-            throw new RefusedRequest(at + ".minimum", at + " allows no number at all.");
+            throw new InvalidRequestException(at + ".minimum", at + " allows no number at all.");
         }
         return new NumberRange(least, most);
     }
 
-    private static @Nullable BigDecimal bound(Fields fields, String word, String at) {
+    private static @Nullable BigDecimal bound(JsonFields fields, String word, String at) {
         var node = fields.get(word);
         return node == null
                 ? null
-                : BigDecimal.valueOf(Fields.number(node, at + "." + word))
+                : BigDecimal.valueOf(JsonFields.number(node, at + "." + word))
                         .max(MOST.negate())
                         .min(MOST);
     }

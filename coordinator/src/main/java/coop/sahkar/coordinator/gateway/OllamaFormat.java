@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
 /** Answers as Ollama writes them; streams are one JSON object a line. Has one choice. */
-final class OllamaFormat implements AnswerFormat {
+final class OllamaFormat implements ApiFormat {
     private static final MediaType LINES = MediaType.parse("application/x-ndjson");
     private static final long NANOS_PER_MICRO = 1_000;
 
@@ -29,7 +29,7 @@ final class OllamaFormat implements AnswerFormat {
     private final String model;
     private final @Nullable CallRules rules;
     private final CalledFunctions called = new CalledFunctions();
-    private @Nullable AnswerReader reader;
+    private @Nullable OutputParser reader;
 
     /**
      * @param chat which of the two shapes
@@ -67,7 +67,7 @@ final class OllamaFormat implements AnswerFormat {
     /** Clients want the name they asked for back. */
     @Override
     public void started(Started started) {
-        reader = reader == null ? AnswerReader.of(started, rules) : reader;
+        reader = reader == null ? OutputParser.of(started, rules) : reader;
     }
 
     @Override
@@ -90,11 +90,11 @@ final class OllamaFormat implements AnswerFormat {
         if (delta.getText().isEmpty()) {
             return List.of();
         }
-        return lines(AnswerReader.more(reader, delta.getText()));
+        return lines(OutputParser.more(reader, delta.getText()));
     }
 
     /** A call is told when it is whole. */
-    private List<HttpData> lines(AnswerReader.More more) {
+    private List<HttpData> lines(OutputParser.Chunk more) {
         List<HttpData> lines = new ArrayList<>();
         if (!more.thought().isEmpty()) {
             lines.add(written(thinking(line("").put("done", false), more.thought())));
@@ -129,7 +129,7 @@ final class OllamaFormat implements AnswerFormat {
         String arguments = called.arguments(index);
         try {
             function.set("arguments", Json.object(arguments.getBytes(StandardCharsets.UTF_8)));
-        } catch (RefusedRequest malformed) {
+        } catch (InvalidRequestException malformed) {
             function.put("arguments", arguments);
         }
     }

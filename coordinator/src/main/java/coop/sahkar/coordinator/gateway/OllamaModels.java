@@ -96,12 +96,12 @@ final class OllamaModels {
     /**
      * The model that is named, by id or name, also with the tag that Ollama's clients add.
      *
-     * @throws RefusedRequest if there is not exactly one
+     * @throws InvalidRequestException if there is not exactly one
      */
-    static ModelStatus find(ModelFinder finder, String wanted) {
+    static ModelStatus find(ModelResolver finder, String wanted) {
         List<ModelStatus> found = finder.find(wanted);
         if (found.size() != 1) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     Problem.of(
                             Problem.Kind.MODEL_NOT_FOUND,
                             found.isEmpty()

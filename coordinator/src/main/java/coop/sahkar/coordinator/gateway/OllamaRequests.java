@@ -28,7 +28,7 @@ final class OllamaRequests {
     private OllamaRequests() {}
 
     /** True if {@code keep_alive} is zero. The pool keeps the model loaded all the same. */
-    static boolean unloads(Fields fields) {
+    static boolean unloads(JsonFields fields) {
         JsonNode keepAlive = fields.object().path("keep_alive");
         return keepAlive.isNumber()
                 ? keepAlive.asDouble(1) == 0
@@ -36,12 +36,12 @@ final class OllamaRequests {
     }
 
     /** True if the client allows truncation of a prompt that is too long. */
-    static boolean truncates(Fields fields) {
+    static boolean truncates(JsonFields fields) {
         return fields.flag("truncate", true);
     }
 
     /** Whether a request asks for nothing but that the model be there. */
-    static boolean onlyLoads(Fields fields, boolean chat) {
+    static boolean onlyLoads(JsonFields fields, boolean chat) {
         JsonNode input = fields.get(chat ? "messages" : "prompt");
         return input == null
                 || (input.isArray() && input.isEmpty())
@@ -51,12 +51,12 @@ final class OllamaRequests {
     /**
      * Reads a request.
      *
-     * @throws RefusedRequest for the first fault found
+     * @throws InvalidRequestException for the first fault found
      */
     static OpenAiRequest read(
-            Fields fields, boolean chat, String model, String requestId, long drawnSeed) {
+            JsonFields fields, boolean chat, String model, String requestId, long drawnSeed) {
         refuse(fields, "template", "images", "context", "logprobs", "top_logprobs");
-        String behind = chat ? null : fields.text(Gap.BEHIND);
+        String behind = chat ? null : fields.text(FillInMiddle.BEHIND);
         if (!chat) {
             refuse(fields, "tools");
         }
@@ -68,7 +68,7 @@ final class OllamaRequests {
         written.put("stream", fields.flag("stream", true));
         if (plain) {
             written.put("prompt", fields.text("prompt"));
-            written.put(Gap.BEHIND, behind);
+            written.put(FillInMiddle.BEHIND, behind);
         } else {
             written.set("messages", chat ? messages(fields, repairs) : asked(fields));
         }
@@ -78,9 +78,9 @@ final class OllamaRequests {
         writeThinking(fields.get("think"), written);
         writeOptions(fields.inner("options"), written);
         writeFormat(fields.get("format"), written);
-        BegunAnswer.expect(written);
+        AssistantPrefill.expect(written);
         return OpenAiRequest.checked(
-                        new Fields(written), !plain, requestId, drawnSeed, truncates(fields))
+                        new JsonFields(written), !plain, requestId, drawnSeed, truncates(fields))
                 .adjusting(fields.repaired())
                 .adjusting(repairs.any() ? List.of("messages") : List.of());
     }
@@ -91,7 +91,7 @@ final class OllamaRequests {
             return;
         }
         if (!think.isBoolean() && !think.isString()) {
-            throw new RefusedRequest("think", "think must be true, false, or how much.");
+            throw new InvalidRequestException("think", "think must be true, false, or how much.");
         }
         written.put("enable_thinking", !think.isBoolean() || think.booleanValue());
         if (think.isString()) {
@@ -99,7 +99,7 @@ final class OllamaRequests {
         }
     }
 
-    private static void refuse(Fields fields, String... names) {
+    private static void refuse(JsonFields fields, String... names) {
         for (String name : names) {
             JsonNode value = fields.get(name);
             boolean nothing =
@@ -109,13 +109,13 @@ final class OllamaRequests {
                             || (value.isNumber() && value.asDouble(1) == 0)
                             || (value.isString() && value.stringValue().isEmpty());
             if (!nothing) {
-                throw new RefusedRequest(name, name + " is not supported; leave it out.");
+                throw new InvalidRequestException(name, name + " is not supported; leave it out.");
             }
         }
     }
 
     /** Renames Ollama's fields in place; {@link ChatReader} reads its tool calls as they are. */
-    private static JsonNode messages(Fields fields, HistoryRepairs repairs) {
+    private static JsonNode messages(JsonFields fields, HistoryRepairs repairs) {
         JsonNode messages = ChatReader.required(fields.get("messages"));
         repairs.forEach(
                 messages,
@@ -145,7 +145,7 @@ final class OllamaRequests {
         }
     }
 
-    private static ArrayNode asked(Fields fields) {
+    private static ArrayNode asked(JsonFields fields) {
         ArrayNode messages = Json.object().putArray("messages");
         String system = fields.text("system");
         if (system != null && !system.isEmpty()) {
@@ -155,9 +155,9 @@ final class OllamaRequests {
         return messages;
     }
 
-    private static void writeOptions(@Nullable Fields given, ObjectNode written) {
-        Fields options = given == null ? new Fields(Json.object()) : given;
-        Unsupported.refuseSamplers(options, "options.");
+    private static void writeOptions(@Nullable JsonFields given, ObjectNode written) {
+        JsonFields options = given == null ? new JsonFields(Json.object()) : given;
+        UnsupportedParameters.refuseSamplers(options, "options.");
         DEFAULTS.forEach(written::put);
         options.copy(SamplingReader.NAMES, written);
         options.copy(List.of("stop"), written);
@@ -183,7 +183,8 @@ final class OllamaRequests {
         } else if (format.isString() && format.stringValue().equals("json")) {
             wanted.put("type", "json_object");
         } else {
-            throw new RefusedRequest("format", "format must be \"json\" or a JSON schema.");
+            throw new InvalidRequestException(
+                    "format", "format must be \"json\" or a JSON schema.");
         }
     }
 }

@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class OllamaService extends JsonService {
     /** What is asked. */
-    enum Kind {
+    enum Operation {
         /** A conversation. */
         CHAT,
         /** One prompt. */
@@ -29,10 +29,10 @@ final class OllamaService extends JsonService {
     }
 
     private final RandomGenerator random = new SecureRandom();
-    private final Answering answering;
-    private final Kind kind;
+    private final CompletionDispatcher answering;
+    private final Operation kind;
 
-    OllamaService(Answering answering, Kind kind) {
+    OllamaService(CompletionDispatcher answering, Operation kind) {
         this.answering = answering;
         this.kind = kind;
     }
@@ -46,48 +46,50 @@ final class OllamaService extends JsonService {
     @Override
     HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
         try {
-            Fields fields = RequestBody.parse(whole.content().array());
+            JsonFields fields = RequestBody.parse(whole.content().array());
             ModelStatus model = OllamaModels.find(answering.runner().models(), name(fields));
             return switch (kind) {
                 case SHOW -> OllamaModels.show(model);
                 case PULL ->
-                        throw new RefusedRequest(
+                        throw new InvalidRequestException(
                                 "model",
                                 "A pool fetches no models for its callers, and %s needs none: it is published here, so run it."
                                         .formatted(model.getName()));
                 case CHAT, GENERATE -> generate(fields, model, context);
             };
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             return OllamaFormat.error(refused.problem());
         }
     }
 
     /** What a request calls its model. */
-    static String name(Fields fields) {
+    static String name(JsonFields fields) {
         String model = fields.text("model");
         String name = model == null || model.isEmpty() ? fields.text("name") : model;
         if (name == null || name.isEmpty()) {
-            throw new RefusedRequest("model", "model is missing; GET /api/tags lists them.");
+            throw new InvalidRequestException(
+                    "model", "model is missing; GET /api/tags lists them.");
         }
         return name;
     }
 
-    private HttpResponse generate(Fields fields, ModelStatus model, ServiceRequestContext context) {
+    private HttpResponse generate(
+            JsonFields fields, ModelStatus model, ServiceRequestContext context) {
         Time time = answering.runner().time();
-        if (OllamaRequests.onlyLoads(fields, kind == Kind.CHAT)) {
-            return new OllamaFormat(kind == Kind.CHAT, model.getName(), null, time)
+        if (OllamaRequests.onlyLoads(fields, kind == Operation.CHAT)) {
+            return new OllamaFormat(kind == Operation.CHAT, model.getName(), null, time)
                     .loaded(OllamaRequests.unloads(fields));
         }
         OpenAiRequest request =
                 OllamaRequests.read(
                         fields,
-                        kind == Kind.CHAT,
+                        kind == Operation.CHAT,
                         model.getModelId(),
                         RequestIds.of(context),
                         random.nextLong(1, Long.MAX_VALUE));
         OllamaFormat format =
-                new OllamaFormat(kind == Kind.CHAT, model.getName(), request.calls(), time);
-        Caller caller = Accounts.of(context);
+                new OllamaFormat(kind == Operation.CHAT, model.getName(), request.calls(), time);
+        Caller caller = Callers.of(context);
         return OllamaRequests.truncates(fields)
                 ? answering.startFitting(request, format, caller)
                 : answering.start(request, format, caller);

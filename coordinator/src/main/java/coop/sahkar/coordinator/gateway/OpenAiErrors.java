@@ -13,29 +13,29 @@ import tools.jackson.databind.node.ObjectNode;
 /** Problems in OpenAI's shape: {@code {"error":{message,type,param,code}}}, and their statuses. */
 final class OpenAiErrors {
     /** Status, type and code of one kind of problem. */
-    private record Shape(int status, String type, @Nullable String code) {}
+    private record Mapping(int status, String type, @Nullable String code) {}
 
     /** SDKs obey it. Without it, Claude Code shows a wrong key to us for minutes. */
     private static final String SHOULD_RETRY = "x-should-retry";
 
     private OpenAiErrors() {}
 
-    private static Shape shape(Problem.Kind kind) {
+    private static Mapping shape(Problem.Kind kind) {
         return switch (kind) {
-            case INVALID_REQUEST -> new Shape(400, "invalid_request_error", null);
-            case MODEL_NOT_FOUND -> new Shape(404, "invalid_request_error", "model_not_found");
+            case INVALID_REQUEST -> new Mapping(400, "invalid_request_error", null);
+            case MODEL_NOT_FOUND -> new Mapping(404, "invalid_request_error", "model_not_found");
             case CONTEXT_LENGTH_EXCEEDED ->
-                    new Shape(400, "invalid_request_error", "context_length_exceeded");
-            case OVERLOADED -> new Shape(429, "rate_limit_error", "overloaded");
-            case RATE_LIMITED -> new Shape(429, "rate_limit_error", "rate_limit_exceeded");
-            case MODEL_INCOMPLETE -> new Shape(503, "server_error", "model_incomplete");
-            case WORKER_LOST -> new Shape(503, "server_error", "worker_lost");
-            case CANCELLED -> new Shape(408, "server_error", "cancelled");
-            case DEADLINE_EXCEEDED -> new Shape(504, "server_error", "deadline_exceeded");
-            case UNAUTHORIZED -> new Shape(401, "authentication_error", "invalid_api_key");
-            case PROTOCOL -> new Shape(502, "server_error", "protocol");
-            case NOT_LEADER -> new Shape(503, "server_error", "not_leader");
-            case INTERNAL -> new Shape(500, "server_error", "internal");
+                    new Mapping(400, "invalid_request_error", "context_length_exceeded");
+            case OVERLOADED -> new Mapping(429, "rate_limit_error", "overloaded");
+            case RATE_LIMITED -> new Mapping(429, "rate_limit_error", "rate_limit_exceeded");
+            case MODEL_INCOMPLETE -> new Mapping(503, "server_error", "model_incomplete");
+            case WORKER_LOST -> new Mapping(503, "server_error", "worker_lost");
+            case CANCELLED -> new Mapping(408, "server_error", "cancelled");
+            case DEADLINE_EXCEEDED -> new Mapping(504, "server_error", "deadline_exceeded");
+            case UNAUTHORIZED -> new Mapping(401, "authentication_error", "invalid_api_key");
+            case PROTOCOL -> new Mapping(502, "server_error", "protocol");
+            case NOT_LEADER -> new Mapping(503, "server_error", "not_leader");
+            case INTERNAL -> new Mapping(500, "server_error", "internal");
         };
     }
 
@@ -60,7 +60,7 @@ final class OpenAiErrors {
 
     /** The body for a problem. */
     static ObjectNode json(Problem problem) {
-        Shape shape = shape(problem.kind());
+        Mapping shape = shape(problem.kind());
         String param = problem.kind() == Problem.Kind.MODEL_NOT_FOUND ? "model" : problem.field();
         return json(problem.message(), shape.type(), param, shape.code());
     }

@@ -18,23 +18,23 @@ import org.jspecify.annotations.Nullable;
 import tools.jackson.databind.node.ObjectNode;
 
 /** Answers as OpenAI's API writes them; streams are server-sent events. */
-final class OpenAiFormat implements AnswerFormat {
+final class OpenAiFormat implements ApiFormat {
     private static final HttpData DONE = HttpData.ofUtf8("data: [DONE]\n\n");
     private static final byte[] DATA = "data: ".getBytes(StandardCharsets.UTF_8);
     private static final byte[] END = "\n\n".getBytes(StandardCharsets.UTF_8);
 
     private final int[] offsets;
     private final @Nullable CallRules rules;
-    private final @Nullable AnswerReader[] readers;
+    private final @Nullable OutputParser[] readers;
     private final boolean severalPrompts;
-    private final @Nullable AnswerNews news;
+    private final @Nullable ProgressEvents news;
     private final @Nullable PromptProgress progress;
-    private AnswerShape shape;
+    private CompletionJson shape;
 
     /**
      * @param rules what is taken for a call of a function; null if nothing is
      */
-    OpenAiFormat(AnswerShape shape, int choices, @Nullable CallRules rules) {
+    OpenAiFormat(CompletionJson shape, int choices, @Nullable CallRules rules) {
         this(shape, choices, rules, false, null, null);
     }
 
@@ -45,11 +45,11 @@ final class OpenAiFormat implements AnswerFormat {
      * @param progress reports prefill progress; null if the client did not ask for it
      */
     OpenAiFormat(
-            AnswerShape shape,
+            CompletionJson shape,
             int choices,
             @Nullable CallRules rules,
             boolean severalPrompts,
-            @Nullable AnswerNews news,
+            @Nullable ProgressEvents news,
             @Nullable PromptProgress progress) {
         this.news = news;
         this.progress = progress;
@@ -57,14 +57,14 @@ final class OpenAiFormat implements AnswerFormat {
         this.shape = shape;
         this.offsets = new int[choices];
         this.rules = rules;
-        this.readers = new AnswerReader[choices];
+        this.readers = new OutputParser[choices];
     }
 
     @Override
     public void started(Started started) {
         shape = shape.by(started.getModelId());
         for (int i = 0; shape.chat() && i < readers.length; i++) {
-            readers[i] = readers[i] == null ? AnswerReader.of(started, rules) : readers[i];
+            readers[i] = readers[i] == null ? OutputParser.of(started, rules) : readers[i];
         }
     }
 
@@ -80,19 +80,19 @@ final class OpenAiFormat implements AnswerFormat {
 
     @Override
     public HttpData ping(String why) {
-        return news == null ? AnswerFormat.comment(why) : news.waits(why);
+        return news == null ? ApiFormat.comment(why) : news.waits(why);
     }
 
     @Override
-    public void begun(Admission.Applicant run) {
+    public void begun(AdmissionController.Applicant run) {
         if (news != null) {
             news.begun(run);
         }
     }
 
     @Override
-    public Patience patience(Patience usual) {
-        return news == null ? usual : AnswerNews.eager(usual);
+    public GatewayTimeouts patience(GatewayTimeouts usual) {
+        return news == null ? usual : ProgressEvents.eager(usual);
     }
 
     @Override
@@ -117,7 +117,7 @@ final class OpenAiFormat implements AnswerFormat {
         }
         ObjectNode logprobs = Logprobs.of(shape.chat(), delta.getChancesList(), offsets[choice]);
         offsets[choice] += Logprobs.chars(delta.getChancesList());
-        AnswerReader reader = readers[choice];
+        OutputParser reader = readers[choice];
         if (reader == null) {
             return List.of(event(shape.textChunk(choice, delta.getText(), logprobs)));
         }
@@ -128,7 +128,7 @@ final class OpenAiFormat implements AnswerFormat {
         return chunks.stream().map(OpenAiFormat::event).toList();
     }
 
-    private List<ObjectNode> chunks(int choice, AnswerReader.More more) {
+    private List<ObjectNode> chunks(int choice, OutputParser.Chunk more) {
         List<ObjectNode> chunks = new ArrayList<>();
         if (!more.thought().isEmpty()) {
             chunks.add(shape.thoughtChunk(choice, more.thought()));
@@ -149,7 +149,7 @@ final class OpenAiFormat implements AnswerFormat {
 
     @Override
     public List<HttpData> ended(int choice, Finished finished) {
-        AnswerReader reader = readers[choice];
+        OutputParser reader = readers[choice];
         List<ObjectNode> chunks = reader == null ? new ArrayList<>() : chunks(choice, reader.end());
         chunks.add(shape.finishChunk(choice, finished, reader != null && reader.calls() > 0));
         return chunks.stream().map(OpenAiFormat::event).toList();
@@ -181,13 +181,13 @@ final class OpenAiFormat implements AnswerFormat {
     }
 
     /** Reads a whole answer; gives what stood before it as thoughts. */
-    static String read(@Nullable AnswerReader reader, String text, CalledFunctions answer) {
+    static String read(@Nullable OutputParser reader, String text, CalledFunctions answer) {
         if (reader == null) {
             answer.add(new CallReader.Part.Text(text));
             return "";
         }
-        AnswerReader.More most = reader.read(text);
-        AnswerReader.More rest = reader.end();
+        OutputParser.Chunk most = reader.read(text);
+        OutputParser.Chunk rest = reader.end();
         most.parts().forEach(answer::add);
         rest.parts().forEach(answer::add);
         return most.thought() + rest.thought();

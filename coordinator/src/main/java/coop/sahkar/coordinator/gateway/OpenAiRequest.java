@@ -49,20 +49,21 @@ record OpenAiRequest(
      * @param chat which of the two endpoints it came to
      * @param requestId its name
      * @param drawnSeed a random number, the seed if the request has none
-     * @throws RefusedRequest for the first fault found
+     * @throws InvalidRequestException for the first fault found
      */
-    static OpenAiRequest checked(Fields fields, boolean chat, String requestId, long drawnSeed) {
+    static OpenAiRequest checked(
+            JsonFields fields, boolean chat, String requestId, long drawnSeed) {
         return checked(fields, chat, requestId, drawnSeed, false);
     }
 
     /**
      * Reads and checks a request.
      *
-     * @param truncates whether {@link Fitting} follows, so that the input may exceed the size
-     *     limits
+     * @param truncates whether {@link ContextTruncator} follows, so that the input may exceed the
+     *     size limits
      */
     static OpenAiRequest checked(
-            Fields fields, boolean chat, String requestId, long drawnSeed, boolean truncates) {
+            JsonFields fields, boolean chat, String requestId, long drawnSeed, boolean truncates) {
         OpenAiRequest request = read(fields, chat, requestId, drawnSeed);
         if (request.prompts().gap() == null) {
             (truncates ? request.withInput(Truncation.withoutText(request.generate())) : request)
@@ -75,7 +76,7 @@ record OpenAiRequest(
         for (int i = 0; i <= prompts.others().size(); i++) {
             Problem wrong = RequestRules.check(generate(i));
             if (wrong != null) {
-                throw new RefusedRequest(wrong);
+                throw new InvalidRequestException(wrong);
             }
         }
         return this;
@@ -154,7 +155,7 @@ record OpenAiRequest(
     }
 
     /** The same with another prefix and suffix to fill in between. */
-    OpenAiRequest withInput(GenerateRequest other, Gap gap) {
+    OpenAiRequest withInput(GenerateRequest other, FillInMiddle gap) {
         return with(other, adjusted, new Prompts(prompts.others(), false, List.of(), false, gap));
     }
 
@@ -168,9 +169,9 @@ record OpenAiRequest(
     }
 
     private static OpenAiRequest read(
-            Fields fields, boolean chat, String requestId, long drawnSeed) {
+            JsonFields fields, boolean chat, String requestId, long drawnSeed) {
         String model = fields.text("model", "");
-        List<String> hints = Unsupported.check(fields, chat);
+        List<String> hints = UnsupportedParameters.check(fields, chat);
         hints.addAll(fields.repaired());
         GenerateRequest.Builder generate =
                 GenerateRequest.newBuilder().setModel(model).setRequestId(requestId);
@@ -185,7 +186,7 @@ record OpenAiRequest(
             if (ToolReader.isLacking(fields)) {
                 hints.add("tools");
             }
-            TemplateWishes.write(fields, said);
+            TemplateKwargs.write(fields, said);
             generate.setChat(said.addAllTools(tools.toWire()));
             generate.setPrediction(prediction(fields.inner("prediction")));
         } else {
@@ -194,7 +195,7 @@ record OpenAiRequest(
         }
         String grammar =
                 tools.grammar(ResponseFormat.of(fields, !tools.offered().isEmpty(), hints));
-        if (chat && BegunAnswer.read(fields, generate.getChat(), grammar)) {
+        if (chat && AssistantPrefill.read(fields, generate.getChat(), grammar)) {
             generate.getChatBuilder().setContinuesLast(true);
         }
         generate.setSampling(
@@ -208,7 +209,7 @@ record OpenAiRequest(
         boolean stream = fields.flag("stream");
         int choices = (int) fields.whole("n", 1, GatewayLimits.MAX_CHOICES).orElse(1);
         if (prompts.size() > 1 && choices > 1) {
-            throw new RefusedRequest("n", "n must be 1 where there are several prompts.");
+            throw new InvalidRequestException("n", "n must be 1 where there are several prompts.");
         }
         return new OpenAiRequest(
                 generate.build(),
@@ -223,7 +224,7 @@ record OpenAiRequest(
     }
 
     /** 0: none; n: the chosen token's and those of the n - 1 likeliest. */
-    private static int chances(Fields fields, boolean chat) {
+    private static int chances(JsonFields fields, boolean chat) {
         if (!chat && fields.has("n_probs")) { // as llama-server has it
             long likeliest = fields.whole("n_probs", 0, Limits.MAX_TOP_CHANCES).orElse(0);
             return likeliest == 0 ? 0 : 1 + (int) likeliest;
@@ -240,19 +241,19 @@ record OpenAiRequest(
             return 1 + (int) top.orElse(0);
         }
         if (top.isPresent() && top.getAsLong() > 0) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "top_logprobs", "top_logprobs needs logprobs; set logprobs to true.");
         }
         return 0;
     }
 
     /** What the caller thinks that the answer will be, for the most part. */
-    private static String prediction(@Nullable Fields prediction) {
+    private static String prediction(@Nullable JsonFields prediction) {
         if (prediction == null) {
             return "";
         }
         if (!"content".equals(prediction.text("type"))) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "prediction.type", "prediction.type must be \"content\"; there is no other.");
         }
         return ChatReader.content(prediction.get("content"), "prediction.content");
@@ -262,7 +263,7 @@ record OpenAiRequest(
      * 0 for no bound, which some clients write as -1 or -2. A plain prompt may want no token: one
      * is made all the same, and not told.
      */
-    private static int maxTokens(Fields fields, boolean chat) {
+    private static int maxTokens(JsonFields fields, boolean chat) {
         String newer = "max_completion_tokens";
         String older = fields.has("n_predict") ? "n_predict" : "max_tokens"; // llama-server's word
         String name = fields.has(newer) ? newer : older;
@@ -273,7 +274,8 @@ record OpenAiRequest(
             return 1;
         }
         if (most == 0) {
-            throw new RefusedRequest(name, name + " must be at least 1; -1 stands for no bound.");
+            throw new InvalidRequestException(
+                    name, name + " must be at least 1; -1 stands for no bound.");
         }
         return Math.clamp(most, 0, Limits.MAX_POSITIONS);
     }
@@ -284,13 +286,13 @@ record OpenAiRequest(
             return;
         }
         if (!(stop.isString() || stop.isArray()) || stop.size() > Limits.MAX_STOPS) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "stop",
                     "stop must be a string or an array of at most %d strings."
                             .formatted(Limits.MAX_STOPS));
         }
         for (JsonNode one : stop.isString() ? List.of(stop) : stop.values()) {
-            String text = Fields.text(one, "stop");
+            String text = JsonFields.text(one, "stop");
             if (!text.isEmpty()) {
                 generate.addStop(text);
             }
@@ -298,20 +300,20 @@ record OpenAiRequest(
     }
 
     /** What changes nothing here, but must be of the right type all the same. */
-    private static void checkUnused(Fields fields) {
+    private static void checkUnused(JsonFields fields) {
         fields.text("user");
         fields.inner("metadata");
     }
 
     /** Of a whole answer they say nothing; some tools send them all the same. */
-    private static boolean includeUsage(Fields fields) {
-        Fields options = fields.inner("stream_options");
+    private static boolean includeUsage(JsonFields fields) {
+        JsonFields options = fields.inner("stream_options");
         if (options == null) {
             return false;
         }
         JsonNode include = options.get("include_usage");
         if (include != null && !include.isBoolean()) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "stream_options.include_usage",
                     "stream_options.include_usage must be true or false.");
         }

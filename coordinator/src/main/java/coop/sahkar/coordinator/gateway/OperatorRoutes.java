@@ -7,8 +7,8 @@ import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.common.ResponseHeaders;
 import com.linecorp.armeria.server.HttpService;
-import coop.sahkar.coordinator.accounts.AccountDesk;
-import coop.sahkar.coordinator.gateway.DeskService.Asked;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.gateway.AdminEndpoint.AdminRequest;
 import coop.sahkar.coordinator.state.Command.Setting;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.governance.PolicySettings;
@@ -25,13 +25,13 @@ final class OperatorRoutes {
     /** More than any notice may be, so that the desk says what fits. */
     private static final long MOST_SECONDS = 100L * 365 * 24 * 60 * 60;
 
-    private final AccountDesk desk;
+    private final AccountService desk;
     private final Supplier<PoolStatus> pool;
 
     /**
      * @param pool how it fares now
      */
-    OperatorRoutes(AccountDesk desk, Supplier<PoolStatus> pool) {
+    OperatorRoutes(AccountService desk, Supplier<PoolStatus> pool) {
         this.desk = desk;
         this.pool = pool;
     }
@@ -40,35 +40,35 @@ final class OperatorRoutes {
     Map<String, HttpService> services() {
         return Map.of(
                 "/v1/keys",
-                new DeskService(
+                new AdminEndpoint(
                         Map.of(HttpMethod.GET, this::keys, HttpMethod.POST, this::createKey)),
                 "/v1/keys/{id}",
-                new DeskService(Map.of(HttpMethod.DELETE, this::revokeKey)),
+                new AdminEndpoint(Map.of(HttpMethod.DELETE, this::revokeKey)),
                 "/v1/policy/settings",
-                new DeskService(
+                new AdminEndpoint(
                         Map.of(HttpMethod.GET, this::settings, HttpMethod.POST, this::change)),
                 "/v1/models/{id}/withdrawal",
-                new DeskService(
+                new AdminEndpoint(
                         Map.of(HttpMethod.POST, this::withdraw, HttpMethod.DELETE, this::keep)),
                 "/v1/workers/{id}",
-                new DeskService(Map.of(HttpMethod.DELETE, this::forget)),
+                new AdminEndpoint(Map.of(HttpMethod.DELETE, this::forget)),
                 "/v1/workers/{id}/exclusion",
-                new DeskService(
+                new AdminEndpoint(
                         Map.of(HttpMethod.POST, this::exclude, HttpMethod.DELETE, this::readmit)),
                 "/v1/backup",
-                new DeskService(Map.of(HttpMethod.GET, this::backup)));
+                new AdminEndpoint(Map.of(HttpMethod.GET, this::backup)));
     }
 
-    private HttpResponse keys(Asked asked) {
+    private HttpResponse keys(AdminRequest asked) {
         ObjectNode json = Json.object().put("object", "list");
         ArrayNode data = json.putArray("data");
         desk.keys(asked.caller()).forEach(listed -> data.add(key(listed)));
         return Json.response(200, json);
     }
 
-    private HttpResponse createKey(Asked asked) {
-        Fields body = asked.body();
-        AccountDesk.Made made =
+    private HttpResponse createKey(AdminRequest asked) {
+        JsonFields body = asked.body();
+        AccountService.CreatedKey made =
                 desk.create(
                         asked.caller(),
                         body.text("account", ""),
@@ -78,11 +78,11 @@ final class OperatorRoutes {
         return Json.response(200, key(made.listed()).put("secret", made.secret()));
     }
 
-    private HttpResponse revokeKey(Asked asked) {
+    private HttpResponse revokeKey(AdminRequest asked) {
         return Json.response(200, key(desk.revoke(asked.caller(), asked.named("id"))));
     }
 
-    private static ObjectNode key(AccountDesk.Listed listed) {
+    private static ObjectNode key(AccountService.KeyListing listed) {
         ObjectNode json = Json.object().put("object", "key").put("id", listed.key().id());
         json.put("account", listed.account().name());
         json.put("role", listed.key().roleFor(listed.account()).word());
@@ -93,12 +93,12 @@ final class OperatorRoutes {
         return json;
     }
 
-    private HttpResponse settings(Asked asked) {
+    private HttpResponse settings(AdminRequest asked) {
         return settings(desk.latestPolicy());
     }
 
-    private HttpResponse change(Asked asked) {
-        Fields body = asked.body();
+    private HttpResponse change(AdminRequest asked) {
+        JsonFields body = asked.body();
         return settings(
                 desk.change(
                         asked.caller(),
@@ -119,7 +119,7 @@ final class OperatorRoutes {
         return Json.response(200, json);
     }
 
-    private HttpResponse withdraw(Asked asked) {
+    private HttpResponse withdraw(AdminRequest asked) {
         OptionalLong seconds = asked.body().whole("in_seconds", 0, MOST_SECONDS);
         OptionalLong millis =
                 seconds.isPresent()
@@ -128,7 +128,7 @@ final class OperatorRoutes {
         return notice(desk.giveNotice(asked.caller(), asked.named("id"), millis));
     }
 
-    private HttpResponse keep(Asked asked) {
+    private HttpResponse keep(AdminRequest asked) {
         return notice(desk.takeNoticeBack(asked.caller(), asked.named("id")));
     }
 
@@ -138,20 +138,21 @@ final class OperatorRoutes {
         return Json.response(200, json.put("withdrawn_at", gone == 0 ? null : gone / 1_000));
     }
 
-    private HttpResponse exclude(Asked asked) {
+    private HttpResponse exclude(AdminRequest asked) {
         String worker = asked.named("id");
         desk.assembly().exclude(asked.caller(), worker, asked.body().text("reason", ""));
         return worker(worker, "excluded");
     }
 
-    private HttpResponse readmit(Asked asked) {
+    private HttpResponse readmit(AdminRequest asked) {
         desk.assembly().readmit(asked.caller(), asked.named("id"));
         return worker(asked.named("id"), "readmitted");
     }
 
-    private HttpResponse forget(Asked asked) {
+    private HttpResponse forget(AdminRequest asked) {
         String worker = asked.named("id");
-        desk.assembly().forget(asked.caller(), worker, AccountsService.present(pool.get(), worker));
+        desk.assembly()
+                .forget(asked.caller(), worker, AccountsGrpcService.present(pool.get(), worker));
         return worker(worker, "forgotten");
     }
 
@@ -159,7 +160,7 @@ final class OperatorRoutes {
         return Json.response(200, Json.object().put("worker", id).put("now", now));
     }
 
-    private HttpResponse backup(Asked asked) {
+    private HttpResponse backup(AdminRequest asked) {
         byte[] file = desk.backup(asked.caller());
         return HttpResponse.of(
                 ResponseHeaders.builder(200)

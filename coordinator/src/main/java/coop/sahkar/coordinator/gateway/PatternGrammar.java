@@ -54,7 +54,7 @@ final class PatternGrammar {
      * @param shortest characters that a text should have at least
      * @param longest characters that it should have at most; negative for any number
      * @param at the expression's place in the request
-     * @throws RefusedRequest if it is none, or cannot be had
+     * @throws InvalidRequestException if it is none, or cannot be had
      */
     static Part of(String pattern, int shortest, int longest, String at) {
         boolean begins = pattern.startsWith("^");
@@ -115,11 +115,11 @@ final class PatternGrammar {
     }
 
     private static String times(String one, int from, int to) {
-        return TextForms.ofLength("(" + one + ")", from, to == ENDLESS ? -1 : to);
+        return StringFormats.ofLength("(" + one + ")", from, to == ENDLESS ? -1 : to);
     }
 
-    private RefusedRequest refused(String why) {
-        return new RefusedRequest(at, "%s %s; that is not supported.".formatted(at, why));
+    private InvalidRequestException refused(String why) {
+        return new InvalidRequestException(at, "%s %s; that is not supported.".formatted(at, why));
     }
 
     private Part alternatives() {

@@ -2,10 +2,10 @@ package coop.sahkar.coordinator.gateway;
 
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.accounts.AccountDesk;
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.AccountService;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.accounts.Gate;
-import coop.sahkar.coordinator.limits.UsedSoFar;
+import coop.sahkar.coordinator.limits.UsageSnapshot;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.governance.vote.Proposal;
@@ -18,7 +18,7 @@ import tools.jackson.databind.node.ObjectNode;
 /** What a pool promises, as JSON: limits, what is kept and for how long, and who sees what. */
 final class PolicyPage {
     private final GatewayPool pool;
-    private final Gate gate;
+    private final AccessControl gate;
 
     PolicyPage(GatewayPool pool) {
         this.pool = pool;
@@ -66,7 +66,7 @@ final class PolicyPage {
     private void decisions(ObjectNode json, PolicySettings settings) {
         json.put("by", settings.votes().membersDecide() ? "members" : "operators");
         ArrayNode proposed = json.putArray("proposed");
-        AccountDesk desk = gate.desk();
+        AccountService desk = gate.desk();
         for (Proposal proposal : desk.assembly().proposals()) {
             if (proposal.open()) {
                 ObjectNode one = proposed.addObject().put("id", proposal.id());
@@ -148,13 +148,13 @@ final class PolicyPage {
 
     /** {@code GET /v1/usage}: the caller's own; with {@code ?all=true} everybody's. */
     HttpResponse usage(ServiceRequestContext context) {
-        Caller caller = Accounts.of(context);
+        Caller caller = Callers.of(context);
         boolean all = "true".equals(context.queryParam("all"));
         if (all && !caller.operator()) {
             return OpenAiErrors.forbidden(
                     "Only an operator's key shows what others have used.", "all");
         }
-        Optional<List<UsedSoFar>> used = gate.used().get();
+        Optional<List<UsageSnapshot>> used = gate.used().get();
         if (used.isEmpty()) {
             return OpenAiErrors.response(Problems.notLeading());
         }
@@ -167,7 +167,7 @@ final class PolicyPage {
         return Json.response(200, page);
     }
 
-    private ObjectNode json(UsedSoFar used) {
+    private ObjectNode json(UsageSnapshot used) {
         ObjectNode json = Json.object();
         json.put("object", "usage");
         json.put("account", gate.desk().nameOf(used.account()));

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.page.Machines;
+import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
@@ -84,7 +84,7 @@ final class PoolMetrics {
                 "Memory that the workers attached now lend together",
                 status.getWorkersList().stream()
                         .filter(WorkerStatus::getPresent)
-                        .mapToLong(Machines::lentBytes)
+                        .mapToLong(WorkerListing::lentBytes)
                         .sum());
     }
 

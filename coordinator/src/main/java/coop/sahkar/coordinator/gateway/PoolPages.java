@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.common.MediaType;
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.page.Sight;
+import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.v1.ModelStatus;
 import coop.sahkar.proto.v1.PoolStatus;
@@ -15,10 +15,10 @@ import tools.jackson.databind.node.ObjectNode;
 /** The pages that say what there is: models, health, and a hint for people with a browser. */
 final class PoolPages {
     private final GatewayPool pool;
-    private final ModelFinder finder;
-    private final Onlookers onlookers;
+    private final ModelResolver finder;
+    private final VisibilityPolicy onlookers;
 
-    PoolPages(GatewayPool pool, ModelFinder finder, Onlookers onlookers) {
+    PoolPages(GatewayPool pool, ModelResolver finder, VisibilityPolicy onlookers) {
         this.onlookers = onlookers;
         this.pool = pool;
         this.finder = finder;
@@ -107,7 +107,7 @@ final class PoolPages {
     /** {@code GET /status}: who holds what, gaps, latencies, repairs. */
     HttpResponse status(ServiceRequestContext context) {
         PoolStatus status = pool.status();
-        boolean named = onlookers.sight(context) == Sight.NAMES;
+        boolean named = onlookers.sight(context) == PageVisibility.NAMES;
         return Json.response(
                 200, StatusFields.of(named ? status : onlookers.names().hidden(status)));
     }

@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import com.linecorp.armeria.common.HttpResponse;
 import com.linecorp.armeria.server.ServiceRequestContext;
-import coop.sahkar.coordinator.page.Sight;
+import coop.sahkar.coordinator.page.PageVisibility;
 import coop.sahkar.proto.Problem;
 import java.util.function.Function;
 
@@ -12,10 +12,10 @@ final class PoolRoutes {
     static final String MACHINES = "/v1/pool/machines";
     static final String EVENTS = "/v1/pool/events";
 
-    private final PoolWatch watch;
-    private final Onlookers onlookers;
+    private final PoolMonitor watch;
+    private final VisibilityPolicy onlookers;
 
-    PoolRoutes(PoolWatch watch, Onlookers onlookers) {
+    PoolRoutes(PoolMonitor watch, VisibilityPolicy onlookers) {
         this.watch = watch;
         this.onlookers = onlookers;
     }
@@ -37,10 +37,10 @@ final class PoolRoutes {
 
     /** A page of machines: {@code ?first=0&count=50&search=}. */
     HttpResponse machines(ServiceRequestContext context) {
-        PageWish wish;
+        PageRequest wish;
         try {
-            wish = PageWish.read(context);
-        } catch (RefusedRequest wrong) {
+            wish = PageRequest.read(context);
+        } catch (InvalidRequestException wrong) {
             return OpenAiErrors.response(wrong.problem());
         }
         return seen(
@@ -48,9 +48,9 @@ final class PoolRoutes {
     }
 
     private HttpResponse seen(
-            ServiceRequestContext context, Function<Sight, HttpResponse> response) {
-        Sight sight = onlookers.sight(context);
-        return sight == Sight.NOTHING
+            ServiceRequestContext context, Function<PageVisibility, HttpResponse> response) {
+        PageVisibility sight = onlookers.sight(context);
+        return sight == PageVisibility.NOTHING
                 ? OpenAiErrors.response(
                         Problem.of(
                                 Problem.Kind.UNAUTHORIZED,

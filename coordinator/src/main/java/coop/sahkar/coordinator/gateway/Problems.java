@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.limits.Verdict;
+import coop.sahkar.coordinator.limits.LimitDecision;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
@@ -101,7 +101,7 @@ public final class Problems {
     }
 
     /** A caller has used what its tier allows. */
-    static Problem limited(Tier tier, Verdict.Refused refused) {
+    static Problem limited(Tier tier, LimitDecision.Refused refused) {
         long allowed =
                 switch (refused.limit()) {
                     case REQUESTS_PER_MINUTE -> tier.requestsPerMinute();

@@ -22,7 +22,7 @@ record Prompts(
         boolean echo,
         List<Echo> told,
         boolean silent,
-        @Nullable Gap gap) {
+        @Nullable FillInMiddle gap) {
     /** The text of a prompt that may have pictures beside it, in llama-server's words. */
     private static final String WRAPPED = "prompt_string";
 
@@ -35,13 +35,14 @@ record Prompts(
      */
     static List<Consumer<GenerateRequest.Builder>> read(@Nullable JsonNode prompt) {
         if (prompt == null) {
-            throw new RefusedRequest("prompt", "prompt is missing; give some text to go on from.");
+            throw new InvalidRequestException(
+                    "prompt", "prompt is missing; give some text to go on from.");
         }
         if (!prompt.isArray() || (!prompt.isEmpty() && prompt.get(0).isNumber())) {
             return List.of(one(prompt, "prompt"));
         }
         if (prompt.isEmpty() || prompt.size() > GatewayLimits.MAX_TEXTS) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "prompt",
                     "prompt must hold 1 to %d prompts.".formatted(GatewayLimits.MAX_TEXTS));
         }
@@ -55,13 +56,14 @@ record Prompts(
     private static Consumer<GenerateRequest.Builder> one(JsonNode prompt, String at) {
         if (!prompt.isArray()) {
             boolean wrapped = prompt.has(WRAPPED) && !prompt.has("multimodal_data");
-            String text = Fields.text(wrapped ? prompt.get(WRAPPED) : prompt, at);
+            String text = JsonFields.text(wrapped ? prompt.get(WRAPPED) : prompt, at);
             return request -> request.setPrompt(text);
         }
         TokenList.Builder tokens = TokenList.newBuilder();
         for (JsonNode token : prompt) {
             if (!token.isIntegralNumber() || !token.canConvertToInt() || token.intValue() < 0) {
-                throw new RefusedRequest(at, at + " must be a text or an array of token ids.");
+                throw new InvalidRequestException(
+                        at, at + " must be a text or an array of token ids.");
             }
             tokens.addTokens(token.intValue());
         }
@@ -76,7 +78,7 @@ record Prompts(
     static Prompts of(
             List<Consumer<GenerateRequest.Builder>> all,
             GenerateRequest.Builder request,
-            Fields fields) {
+            JsonFields fields) {
         List<GenerateRequest> others = new ArrayList<>();
         for (int i = 1; i < all.size(); i++) {
             GenerateRequest.Builder other = request.clone();
@@ -84,11 +86,15 @@ record Prompts(
             others.add(other.build());
         }
         return new Prompts(
-                others, fields.flag("echo"), List.of(), isSilent(fields), Gap.read(fields));
+                others,
+                fields.flag("echo"),
+                List.of(),
+                isSilent(fields),
+                FillInMiddle.read(fields));
     }
 
     /** Who wants to know how likely a text is asks for no further token. */
-    private static boolean isSilent(Fields fields) {
+    private static boolean isSilent(JsonFields fields) {
         JsonNode most = fields.get("max_tokens");
         return most != null && most.isIntegralNumber() && most.asLong(1) == 0;
     }
@@ -108,6 +114,6 @@ record Prompts(
         Echo echoed = told.isEmpty() ? null : told.get(Math.min(choice, told.size() - 1));
         GenerationListener heard = echoed == null ? reader : echoed.heardBy(reader);
         boolean forced = echoed != null && echoed.forced() > 0;
-        return silent && !forced ? new Unsaid(heard) : heard;
+        return silent && !forced ? new PromptOnlyListener(heard) : heard;
     }
 }

@@ -51,16 +51,16 @@ final class RequestBody {
     private RequestBody() {}
 
     /**
-     * Parses a body; {@link Fields#repaired} names the top-level fields that needed a repair.
+     * Parses a body; {@link JsonFields#repaired} names the top-level fields that needed a repair.
      *
-     * @throws RefusedRequest if it is not one JSON object
+     * @throws InvalidRequestException if it is not one JSON object
      */
-    static Fields parse(byte[] body) {
+    static JsonFields parse(byte[] body) {
         List<String> repaired = new ArrayList<>();
         ObjectNode request;
         try {
             request = Json.object(body);
-        } catch (RefusedRequest malformed) {
+        } catch (InvalidRequestException malformed) {
             String field = Json.malformedField(body);
             if (!TEXT_FIELDS.contains(field)) {
                 throw malformed;
@@ -77,10 +77,10 @@ final class RequestBody {
                 }
             }
         }
-        return new Fields(request, repaired.stream().limit(MAX_REPORTED_FIELDS).toList());
+        return new JsonFields(request, repaired.stream().limit(MAX_REPORTED_FIELDS).toList());
     }
 
-    private static ObjectNode parseLeniently(byte[] body, RefusedRequest malformed) {
+    private static ObjectNode parseLeniently(byte[] body, InvalidRequestException malformed) {
         String text =
                 ESCAPE.matcher(new String(body, StandardCharsets.UTF_8))
                         .replaceAll(escape -> escape.group(1) == null ? "$0" : "\uFFFD");
@@ -102,7 +102,7 @@ final class RequestBody {
                 return true;
             }
         }
-        return node.isString() && Fields.hasLoneSurrogate(node.stringValue());
+        return node.isString() && JsonFields.hasLoneSurrogate(node.stringValue());
     }
 
     private static JsonNode wellFormed(JsonNode node) {

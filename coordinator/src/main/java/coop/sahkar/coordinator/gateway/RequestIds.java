@@ -35,7 +35,7 @@ final class RequestIds extends SimpleDecoratingHttpService {
         String id = given != null && PLAIN.matcher(given).matches() ? given : made();
         context.setAttr(ID, id);
         context.mutateAdditionalResponseHeaders(headers -> headers.set(HEADER, id));
-        if (Dialect.of(context.path()) == Dialect.ANTHROPIC) {
+        if (ApiDialect.of(context.path()) == ApiDialect.ANTHROPIC) {
             context.mutateAdditionalResponseHeaders(headers -> headers.set(ANTHROPIC, id));
         }
         return unwrap().serve(context, request);

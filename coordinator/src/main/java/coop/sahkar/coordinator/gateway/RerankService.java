@@ -41,8 +41,8 @@ final class RerankService extends JsonService {
     /** Also for models that would think first. */
     private static final String FORM = "root ::= \"yes\" | \"no\" | \"Yes\" | \"No\"\n";
 
-    private static final TextNumbers.Reading SCORE =
-            new TextNumbers.Reading(
+    private static final EmbeddingBatch.Extractor SCORE =
+            new EmbeddingBatch.Extractor(
                     RerankService::score,
                     "%s answers neither yes nor no to whether a document fits; take another model.");
 
@@ -52,20 +52,21 @@ final class RerankService extends JsonService {
     /** The chosen token and the likeliest. */
     private static final int CHANCES = 1 + Limits.MAX_TOP_CHANCES;
 
-    private final Answering answering;
+    private final CompletionDispatcher answering;
 
-    RerankService(Answering answering) {
+    RerankService(CompletionDispatcher answering) {
         this.answering = answering;
     }
 
     @Override
     HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
         try {
-            Fields fields = answering.runner().models().asked(whole.content().array());
+            JsonFields fields = answering.runner().models().asked(whole.content().array());
             String model = fields.text("model", "");
             String query = fields.text("query");
             if (query == null || query.isEmpty()) {
-                throw new RefusedRequest("query", "query is missing; say what is looked for.");
+                throw new InvalidRequestException(
+                        "query", "query is missing; say what is looked for.");
             }
             boolean plain = fields.has("texts");
             List<String> documents = documents(fields.get(plain ? "texts" : "documents"));
@@ -78,17 +79,17 @@ final class RerankService extends JsonService {
                         question(model, instruction, query, document, RequestIds.of(context));
                 Problem wrong = RequestRules.check(asked);
                 if (wrong != null) {
-                    throw new RefusedRequest(wrong);
+                    throw new InvalidRequestException(wrong);
                 }
                 questions.add(asked);
             }
             return answering.numbers(
                     questions,
                     SCORE,
-                    Accounts.of(context),
+                    Callers.of(context),
                     found -> written(found, plain, most, told ? documents : List.of()),
                     OpenAiErrors::response);
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             return OpenAiErrors.response(refused.problem());
         }
     }
@@ -98,7 +99,7 @@ final class RerankService extends JsonService {
                 || !given.isArray()
                 || given.isEmpty()
                 || given.size() > GatewayLimits.MAX_TEXTS) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "documents",
                     "documents must hold 1 to %d texts.".formatted(GatewayLimits.MAX_TEXTS));
         }
@@ -108,9 +109,10 @@ final class RerankService extends JsonService {
             JsonNode one = given.get(i);
             JsonNode text = one.isObject() ? one.get("text") : one;
             if (text == null) {
-                throw new RefusedRequest(at, at + " must be a text, or an object with one.");
+                throw new InvalidRequestException(
+                        at, at + " must be a text, or an object with one.");
             }
-            documents.add(Fields.text(text, at));
+            documents.add(JsonFields.text(text, at));
         }
         return documents;
     }
@@ -162,7 +164,7 @@ final class RerankService extends JsonService {
      * @param plain whether the answer is an array, as of Hugging Face's text-embeddings-inference
      */
     private static HttpResponse written(
-            TextNumbers.Found found, boolean plain, int most, List<String> documents) {
+            EmbeddingBatch.Result found, boolean plain, int most, List<String> documents) {
         ObjectNode json = Json.object().put("object", "list").put("model", found.model());
         ArrayNode results = json.putArray("results");
         List<float[]> scores = found.numbers();

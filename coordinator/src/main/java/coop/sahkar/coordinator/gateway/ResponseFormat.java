@@ -22,14 +22,14 @@ final class ResponseFormat {
      *
      * @param hints gets the field's name if some of its schema has no effect
      * @return empty if any text will do
-     * @throws RefusedRequest naming what cannot be had
+     * @throws InvalidRequestException naming what cannot be had
      */
-    static String read(@Nullable Fields format, List<String> hints) {
+    static String read(@Nullable JsonFields format, List<String> hints) {
         if (format == null) {
             return "";
         }
         JsonNode type = format.get("type");
-        String name = type == null ? "" : Fields.text(type, FIELD + ".type");
+        String name = type == null ? "" : JsonFields.text(type, FIELD + ".type");
         return switch (name) {
             case "text" -> "";
             case "json_object" -> {
@@ -40,7 +40,7 @@ final class ResponseFormat {
             }
             case "json_schema" -> schema(format, hints);
             default ->
-                    throw new RefusedRequest(
+                    throw new InvalidRequestException(
                             FIELD + ".type",
                             FIELD + ".type must be text, json_object or json_schema.");
         };
@@ -48,17 +48,17 @@ final class ResponseFormat {
 
     /**
      * The grammar that a request asks for in whatever way: by {@code response_format}, as
-     * llama-server and SGLang have it by {@code json_schema}, or by a {@link GuidedForm}.
+     * llama-server and SGLang have it by {@code json_schema}, or by a {@link GuidedDecoding}.
      *
      * @param tools whether functions are on offer, whose calls no other grammar knows
      * @param hints gets the names of fields that have less effect than asked for
      */
-    static String of(Fields fields, boolean tools, List<String> hints) {
-        List<GuidedForm> guided = GuidedForm.all(fields);
+    static String of(JsonFields fields, boolean tools, List<String> hints) {
+        List<GuidedDecoding> guided = GuidedDecoding.all(fields);
         if (!guided.isEmpty()) {
             String name = guided.getFirst().name();
             if (tools || guided.size() > 1 || fields.has(FIELD) || fields.has("json_schema")) {
-                throw new RefusedRequest(
+                throw new InvalidRequestException(
                         name, name + " cannot stand beside tools, or another form of the answer.");
             }
             return guided.getFirst().grammar();
@@ -66,7 +66,7 @@ final class ResponseFormat {
         JsonNode schema = fields.get("json_schema");
         return schema == null
                 ? read(fields.inner(FIELD), hints)
-                : GuidedForm.schema(schema, "json_schema");
+                : GuidedDecoding.schema(schema, "json_schema");
     }
 
     /** Comments are left out: heads take none. */
@@ -76,36 +76,36 @@ final class ResponseFormat {
         }
         String bare = COMMENTS.matcher(grammar).replaceAll("$1");
         if (!bare.matches("(?s)(.*\\n)?\\s*root\\s*::=.*")) {
-            throw new RefusedRequest(at, at + " must have a rule named root.");
+            throw new InvalidRequestException(at, at + " must have a rule named root.");
         }
         Grammar.fault(bare)
                 .ifPresent(fault -> {
-                    throw new RefusedRequest(at, at + " " + fault + "; ask for less.");
+                    throw new InvalidRequestException(at, at + " " + fault + "; ask for less.");
                 });
-        GrammarNames.fault(bare)
+        GrammarValidator.fault(bare)
                 .ifPresent(fault -> {
-                    throw new RefusedRequest(at, at + " " + fault + ".");
+                    throw new InvalidRequestException(at, at + " " + fault + ".");
                 });
         return bare;
     }
 
     /** What no grammar can hold to is refused if the caller insists on it. */
-    private static String schema(Fields format, List<String> hints) {
+    private static String schema(JsonFields format, List<String> hints) {
         String at = FIELD + ".json_schema";
-        Fields inner = format.inner("json_schema");
+        JsonFields inner = format.inner("json_schema");
         JsonNode schema = (inner == null ? format : inner).get("schema");
         if (schema == null) {
-            throw new RefusedRequest(at + ".schema", at + ".schema is missing.");
+            throw new InvalidRequestException(at + ".schema", at + ".schema is missing.");
         }
         try {
             return SchemaGrammar.of(schema, at + ".schema");
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             boolean strict =
                     (inner == null ? format : inner).object().path("strict").asBoolean(false);
             String grammar =
                     strict || !(schema instanceof ObjectNode object)
                             ? ""
-                            : new LooseSchema().grammar(object, at + ".schema");
+                            : new SchemaRelaxer().grammar(object, at + ".schema");
             if (grammar.isEmpty()) {
                 throw refused;
             }

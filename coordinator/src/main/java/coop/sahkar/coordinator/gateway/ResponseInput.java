@@ -34,16 +34,17 @@ final class ResponseInput {
      * Reads the field.
      *
      * @return whether some of it was repaired or dropped
-     * @throws RefusedRequest for the first fault in the latest turn
+     * @throws InvalidRequestException for the first fault in the latest turn
      */
     boolean read(@Nullable JsonNode input) {
         if (input == null || (input.isArray() && input.isEmpty())) {
-            throw new RefusedRequest("input", "input is missing; give a text or messages.");
+            throw new InvalidRequestException(
+                    "input", "input is missing; give a text or messages.");
         }
         if (input.isArray()) {
             repairs.forEach(input, "input", this::item);
         } else {
-            said.addObject().put("role", "user").put("content", Fields.text(input, "input"));
+            said.addObject().put("role", "user").put("content", JsonFields.text(input, "input"));
         }
         return repairs.any();
     }
@@ -89,7 +90,7 @@ final class ResponseInput {
             return item.get("arguments");
         }
         ObjectNode written = Json.object();
-        new Fields(item).copy(List.of("input", "action", "operation"), written);
+        new JsonFields(item).copy(List.of("input", "action", "operation"), written);
         return written;
     }
 

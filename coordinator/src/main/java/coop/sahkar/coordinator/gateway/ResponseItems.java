@@ -42,7 +42,7 @@ final class ResponseItems {
     }
 
     /** The answer goes on. */
-    List<Event> take(AnswerReader.More more) {
+    List<Event> take(OutputParser.Chunk more) {
         List<Event> events = new ArrayList<>();
         if (!more.thought().isEmpty()) {
             think(more.thought(), events);

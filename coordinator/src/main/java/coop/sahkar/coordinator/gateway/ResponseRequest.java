@@ -16,7 +16,11 @@ import tools.jackson.databind.node.ObjectNode;
  * @param store whether the answer is kept, so that the caller may go on from it
  */
 record ResponseRequest(
-        OpenAiRequest request, Fields asked, ArrayNode said, ResponseTools tools, boolean store) {
+        OpenAiRequest request,
+        JsonFields asked,
+        ArrayNode said,
+        ResponseTools tools,
+        boolean store) {
     private static final List<String> SAME =
             List.of("model", "stop", "user", "metadata", "chat_template_kwargs", "enable_thinking");
 
@@ -24,11 +28,14 @@ record ResponseRequest(
      * Reads a request.
      *
      * @param before what its caller goes on from; null for a new conversation
-     * @throws RefusedRequest for the first fault found
+     * @throws InvalidRequestException for the first fault found
      */
     static ResponseRequest read(
-            Fields asked, ResponseStore.@Nullable Kept before, String requestId, long drawnSeed) {
-        List<String> hints = Unsupported.checkResponses(asked);
+            JsonFields asked,
+            ResponseStore.@Nullable StoredResponse before,
+            String requestId,
+            long drawnSeed) {
+        List<String> hints = UnsupportedParameters.checkResponses(asked);
         hints.addAll(asked.repaired());
         ResponseTools tools = new ResponseTools(asked.get("tools"));
         if (tools.isLacking()) {
@@ -53,7 +60,7 @@ record ResponseRequest(
         messages.addAll(said);
         tools.write(asked, chat);
         writeFormat(asked.inner("text"), chat);
-        Fields reasoning = asked.inner("reasoning");
+        JsonFields reasoning = asked.inner("reasoning");
         if (reasoning != null && reasoning.has("effort")) {
             chat.set("reasoning_effort", reasoning.get("effort"));
         }
@@ -61,7 +68,7 @@ record ResponseRequest(
         try {
             OpenAiRequest request =
                     OpenAiRequest.checked(
-                            new Fields(chat), true, requestId, drawnSeed, truncates(asked));
+                            new JsonFields(chat), true, requestId, drawnSeed, truncates(asked));
             if (lacking || request.adjusted().contains("messages")) {
                 hints.add("input");
             }
@@ -70,18 +77,18 @@ record ResponseRequest(
             }
             return new ResponseRequest(
                     request.adjusting(hints).tellingOf(asked::has), asked, said, tools, store);
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             throw renamed(refused.problem());
         }
     }
 
     /** True if the client allows truncation of an input that is too long. */
-    static boolean truncates(Fields asked) {
+    static boolean truncates(JsonFields asked) {
         return "auto".equals(asked.text("truncation"));
     }
 
     /** Faults are named as the caller's fields are. */
-    private static RefusedRequest renamed(Problem problem) {
+    private static InvalidRequestException renamed(Problem problem) {
         String field = problem.field();
         String name =
                 field.replaceFirst("^response_format\\.json_schema", "text.format")
@@ -91,11 +98,13 @@ record ResponseRequest(
                         .replaceFirst("^max_(completion_)?tokens", "max_output_tokens");
         String sentence =
                 field.isEmpty() ? problem.message() : problem.message().replace(field, name);
-        return field.isEmpty() ? new RefusedRequest(problem) : new RefusedRequest(name, sentence);
+        return field.isEmpty()
+                ? new InvalidRequestException(problem)
+                : new InvalidRequestException(name, sentence);
     }
 
-    private static void writeFormat(@Nullable Fields text, ObjectNode chat) {
-        Fields format = text == null ? null : text.inner("format");
+    private static void writeFormat(@Nullable JsonFields text, ObjectNode chat) {
+        JsonFields format = text == null ? null : text.inner("format");
         if (format == null) {
             return;
         }

@@ -21,15 +21,15 @@ final class ResponseStore {
      * @param messages what was said, the answer included; not to be changed
      * @param response as it was told; not to be changed
      */
-    record Kept(String account, ArrayNode messages, ObjectNode response) {}
+    record StoredResponse(String account, ArrayNode messages, ObjectNode response) {}
 
-    private record Entry(Kept kept, int bytes, long untilMillis) {}
+    private record Entry(StoredResponse kept, int bytes, long untilMillis) {}
 
     private final Map<String, Entry> entries = new LinkedHashMap<>();
     private long bytes;
 
     /** Keeps an answer, unless it is too large. */
-    synchronized void put(String id, Kept kept, long nowMillis) {
+    synchronized void put(String id, StoredResponse kept, long nowMillis) {
         forgetOld(nowMillis);
         int size = size(kept);
         if (size > GatewayLimits.MAX_KEPT_RESPONSE_BYTES) {
@@ -44,7 +44,7 @@ final class ResponseStore {
     }
 
     /** Drops the oldest messages, system messages aside, until the response can be stored. */
-    static Kept truncated(Kept kept) {
+    static StoredResponse truncated(StoredResponse kept) {
         int excess = size(kept) - GatewayLimits.MAX_KEPT_RESPONSE_BYTES;
         ArrayNode messages = Json.array();
         for (JsonNode message : kept.messages()) {
@@ -54,11 +54,11 @@ final class ResponseStore {
                 messages.add(message);
             }
         }
-        return new Kept(kept.account(), messages, kept.response());
+        return new StoredResponse(kept.account(), messages, kept.response());
     }
 
     /** An account's answer, or null. */
-    synchronized @Nullable Kept find(String id, String account, long nowMillis) {
+    synchronized @Nullable StoredResponse find(String id, String account, long nowMillis) {
         forgetOld(nowMillis);
         Entry entry = entries.get(id);
         return entry == null || !entry.kept().account().equals(account) ? null : entry.kept();
@@ -89,7 +89,7 @@ final class ResponseStore {
         }
     }
 
-    private static int size(Kept kept) {
+    private static int size(StoredResponse kept) {
         return Json.written(kept.messages()).getBytes(StandardCharsets.UTF_8).length
                 + Json.bytes(kept.response()).length;
     }

@@ -20,10 +20,10 @@ final class ResponseTools {
     private static final List<String> PARTS = List.of("description", "parameters", "strict");
 
     /** A function as its caller knows it; the namespace is empty where it has none. */
-    private record Named(String namespace, String name) {}
+    private record QualifiedName(String namespace, String name) {}
 
     /** By what the chat calls them. */
-    private final Map<String, Named> functions = new LinkedHashMap<>();
+    private final Map<String, QualifiedName> functions = new LinkedHashMap<>();
 
     private final ArrayNode written = Json.array();
     private final @Nullable JsonNode tools;
@@ -51,7 +51,7 @@ final class ResponseTools {
     }
 
     private ObjectNode deeper(ObjectNode tool, String namespace) {
-        Named named = new Named(namespace, tool.path(NAME).asString(""));
+        QualifiedName named = new QualifiedName(namespace, tool.path(NAME).asString(""));
         String name = named.name;
         if (!namespace.isEmpty() && functions.containsKey(name)) {
             String whole = namespace + "__" + name;
@@ -62,12 +62,12 @@ final class ResponseTools {
         chats.set("type", tool.get("type"));
         ObjectNode function = chats.putObject("function");
         function.set(NAME, tool.path(NAME).isString() ? Json.text(name) : tool.get(NAME));
-        new Fields(tool).copy(PARTS, function);
+        new JsonFields(tool).copy(PARTS, function);
         return chats;
     }
 
     /** Writes them, and what else is said of them, into a chat. */
-    void write(Fields asked, ObjectNode chat) {
+    void write(JsonFields asked, ObjectNode chat) {
         if (tools != null) {
             chat.set("tools", tools.isArray() ? written : tools);
         }
@@ -107,7 +107,8 @@ final class ResponseTools {
 
     /** What the chat calls a function that an item names. */
     String inChat(ObjectNode item) {
-        Named named = new Named(item.path(NAMESPACE).asString(""), item.path(NAME).asString(""));
+        QualifiedName named =
+                new QualifiedName(item.path(NAMESPACE).asString(""), item.path(NAME).asString(""));
         return functions.entrySet().stream()
                 .filter(one -> one.getValue().equals(named))
                 .findFirst()
@@ -117,7 +118,7 @@ final class ResponseTools {
 
     /** Names a function in an item as its caller does. */
     void name(String inChat, ObjectNode item) {
-        Named named = functions.getOrDefault(inChat, new Named("", inChat));
+        QualifiedName named = functions.getOrDefault(inChat, new QualifiedName("", inChat));
         item.put(NAME, named.name);
         if (!named.namespace.isEmpty()) {
             item.put(NAMESPACE, named.namespace);

@@ -19,13 +19,13 @@ import tools.jackson.databind.node.ArrayNode;
 import tools.jackson.databind.node.ObjectNode;
 
 /** Answers as {@code /v1/responses} writes them; streams are events with names. Has one choice. */
-final class ResponsesFormat implements AnswerFormat {
+final class ResponsesFormat implements ApiFormat {
 
     private final ObjectNode shell;
     private final ResponseItems items;
     private final @Nullable CallRules rules;
     private final BiConsumer<ObjectNode, ObjectNode> keep;
-    private @Nullable AnswerReader reader;
+    private @Nullable OutputParser reader;
     private int sequence;
 
     /**
@@ -38,7 +38,7 @@ final class ResponsesFormat implements AnswerFormat {
     ResponsesFormat(
             String id,
             long createdSeconds,
-            Fields asked,
+            JsonFields asked,
             ResponseTools tools,
             @Nullable CallRules rules,
             BiConsumer<ObjectNode, ObjectNode> keep) {
@@ -48,7 +48,7 @@ final class ResponsesFormat implements AnswerFormat {
         this.keep = keep;
     }
 
-    private static ObjectNode shell(String id, long createdSeconds, Fields asked) {
+    private static ObjectNode shell(String id, long createdSeconds, JsonFields asked) {
         ObjectNode shell = Json.object();
         shell.put("id", id);
         shell.put("object", "response");
@@ -86,7 +86,7 @@ final class ResponsesFormat implements AnswerFormat {
     @Override
     public void started(Started started) {
         shell.put("model", started.getModelId());
-        reader = reader == null ? AnswerReader.of(started, rules) : reader;
+        reader = reader == null ? OutputParser.of(started, rules) : reader;
     }
 
     @Override
@@ -97,7 +97,7 @@ final class ResponsesFormat implements AnswerFormat {
     /** Codex counts comments as silence, and events only behind the first one are understood. */
     @Override
     public HttpData ping(String why) {
-        return sequence == 0 ? AnswerFormat.comment(why) : inProgress();
+        return sequence == 0 ? ApiFormat.comment(why) : inProgress();
     }
 
     private HttpData inProgress() {
@@ -112,7 +112,7 @@ final class ResponsesFormat implements AnswerFormat {
 
     @Override
     public List<HttpData> piece(int choice, Delta delta) {
-        return events(items.take(AnswerReader.more(reader, delta.getText())));
+        return events(items.take(OutputParser.more(reader, delta.getText())));
     }
 
     @Override
@@ -166,7 +166,7 @@ final class ResponsesFormat implements AnswerFormat {
 
     @Override
     public HttpData whole(List<Choice> choices, Finished total) {
-        items.take(AnswerReader.more(reader, choices.getFirst().text()));
+        items.take(OutputParser.more(reader, choices.getFirst().text()));
         end(total);
         return HttpData.wrap(Json.bytes(complete(total)));
     }

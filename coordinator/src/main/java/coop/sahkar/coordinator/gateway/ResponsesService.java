@@ -21,20 +21,20 @@ final class ResponsesService extends JsonService {
 
     private final SecureRandom random = new SecureRandom();
     private final ResponseStore store = new ResponseStore();
-    private final Answering answering;
+    private final CompletionDispatcher answering;
     private final Time time;
 
-    ResponsesService(Answering answering) {
+    ResponsesService(CompletionDispatcher answering) {
         this.answering = answering;
         this.time = answering.runner().time();
     }
 
     @Override
     HttpResponse answer(ServiceRequestContext context, AggregatedHttpRequest whole) {
-        Caller caller = Accounts.of(context);
+        Caller caller = Callers.of(context);
         String account = caller.account();
         try {
-            Fields asked = answering.runner().models().asked(whole.content().array());
+            JsonFields asked = answering.runner().models().asked(whole.content().array());
             String missing = ItemReferences.resolve(asked.object(), id -> item(id, account));
             if (missing != null) {
                 return OpenAiErrors.plain(
@@ -45,35 +45,35 @@ final class ResponsesService extends JsonService {
             return ResponseRequest.truncates(asked)
                     ? answering.startFitting(request.request(), format, caller)
                     : answering.start(request.request(), format, caller);
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             return OpenAiErrors.response(refused.problem());
         }
     }
 
     /** What a request would have generated, to have its tokens counted. */
     GenerateRequest counted(ServiceRequestContext context, AggregatedHttpRequest whole) {
-        String account = Accounts.of(context).account();
-        Fields asked = answering.runner().models().asked(whole.content().array());
+        String account = Callers.of(context).account();
+        JsonFields asked = answering.runner().models().asked(whole.content().array());
         ItemReferences.resolve(asked.object(), id -> item(id, account));
         return read(asked, context).request().generate();
     }
 
-    private ResponseRequest read(Fields asked, ServiceRequestContext context) {
+    private ResponseRequest read(JsonFields asked, ServiceRequestContext context) {
         return ResponseRequest.read(
                 asked,
-                before(asked, Accounts.of(context).account()),
+                before(asked, Callers.of(context).account()),
                 RequestIds.of(context),
                 random.nextLong(1, Long.MAX_VALUE));
     }
 
-    private ResponseStore.@Nullable Kept before(Fields asked, String account) {
+    private ResponseStore.@Nullable StoredResponse before(JsonFields asked, String account) {
         String previous = asked.text("previous_response_id");
         if (previous == null) {
             return null;
         }
-        ResponseStore.Kept kept = store.find(previous, account, time.unixMillis());
+        ResponseStore.StoredResponse kept = store.find(previous, account, time.unixMillis());
         if (kept == null) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "previous_response_id",
                     "previous_response_id names no response that is kept here; send what was said"
                             + " as input.");
@@ -84,7 +84,7 @@ final class ResponsesService extends JsonService {
     /** An item of an answer that is kept: its id has that of the answer in it. */
     private @Nullable JsonNode item(String id, String account) {
         String answer = id.replaceFirst("^[a-z]+_", "resp_").replaceFirst("(?<=.{6})_.*", "");
-        ResponseStore.Kept kept = store.find(answer, account, time.unixMillis());
+        ResponseStore.StoredResponse kept = store.find(answer, account, time.unixMillis());
         for (JsonNode item : kept == null ? List.<JsonNode>of() : kept.response().path("output")) {
             if (item.path("id").asString("").equals(id)) {
                 return item;
@@ -118,7 +118,8 @@ final class ResponsesService extends JsonService {
             ObjectNode response,
             ObjectNode message) {
         ArrayNode messages = request.said().deepCopy().add(message);
-        ResponseStore.Kept kept = new ResponseStore.Kept(account, messages, response);
+        ResponseStore.StoredResponse kept =
+                new ResponseStore.StoredResponse(account, messages, response);
         boolean truncates = ResponseRequest.truncates(request.asked());
         store.put(id, truncates ? ResponseStore.truncated(kept) : kept, time.unixMillis());
     }
@@ -126,11 +127,11 @@ final class ResponsesService extends JsonService {
     /** {@code GET} and {@code DELETE} of {@code /v1/responses/{id}}. */
     HttpResponse kept(ServiceRequestContext context, HttpRequest request) {
         String id = String.valueOf(context.pathParam("id"));
-        String account = Accounts.of(context).account();
+        String account = Callers.of(context).account();
         long now = time.unixMillis();
         return switch (request.method()) {
             case GET -> {
-                ResponseStore.Kept kept = store.find(id, account, now);
+                ResponseStore.StoredResponse kept = store.find(id, account, now);
                 yield kept == null ? missing() : Json.response(200, kept.response());
             }
             case DELETE -> {

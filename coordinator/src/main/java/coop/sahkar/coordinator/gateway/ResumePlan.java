@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.routing.Repairs;
+import coop.sahkar.coordinator.routing.RepairTracker;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -49,27 +49,27 @@ public final class ResumePlan {
     static final int MAX_PAUSE_MILLIS = 1_000;
 
     /** What to do after a failure. */
-    public sealed interface Next {
+    public sealed interface Decision {
         /** Draw a route after a pause. */
-        record TryAgain(int pauseMillis) implements Next {}
+        record Retry(int pauseMillis) implements Decision {}
 
         /** Tell the reader. */
-        record GiveUp(Problem problem) implements Next {}
+        record GiveUp(Problem problem) implements Decision {}
     }
 
     /** What to do with an event of a head. */
-    public sealed interface Taken {
+    public sealed interface EventAction {
         /** Pass it to the reader. */
-        record Pass(GenerationEvent event) implements Taken {}
+        record Forward(GenerationEvent event) implements EventAction {}
 
         /** The reader knows it already. */
-        record Swallow() implements Taken {}
+        record Drop() implements EventAction {}
 
         /** The head broke the protocol: its event contradicts what was committed. */
-        record Breach(String sentence) implements Taken {}
+        record Violation(String sentence) implements EventAction {}
     }
 
-    private final Patience patience;
+    private final GatewayTimeouts patience;
     private final TreeMap<String, Long> lostAtMillis = new TreeMap<>();
     private final Set<String> lostSinceToken = new TreeSet<>();
     private final Set<String> faultyWorkers = new TreeSet<>();
@@ -91,7 +91,7 @@ public final class ResumePlan {
     private boolean heardTokens;
 
     /** A generation that has no route yet. */
-    public ResumePlan(Patience patience) {
+    public ResumePlan(GatewayTimeouts patience) {
         this.patience = patience;
         this.pauseMillis = patience.pauseMillis();
     }
@@ -103,7 +103,7 @@ public final class ResumePlan {
      * @param nowMillis from now on another route is looked for
      */
     public static ResumePlan goingOn(
-            Patience patience, Resume resume, Ticket before, long nowMillis) {
+            GatewayTimeouts patience, Resume resume, Ticket before, long nowMillis) {
         ResumePlan plan = new ResumePlan(patience);
         plan.ticket = before;
         plan.turn = Math.clamp(resume.getPoint().getTurn(), 1, before.epoch());
@@ -190,34 +190,34 @@ public final class ResumePlan {
     }
 
     /** Judges an event that is not the last one. */
-    public Taken take(GenerationEvent event) {
+    public EventAction take(GenerationEvent event) {
         return switch (event.getEventCase()) {
             case STARTED -> takeStarted(event);
-            case PREFILLED -> new Taken.Pass(event);
+            case PREFILLED -> new EventAction.Forward(event);
             case REROUTED -> takeRerouted(event.getRerouted());
-            case LEAVING -> new Taken.Swallow();
+            case LEAVING -> new EventAction.Drop();
             case DELTA -> takeDelta(event, event.getDelta());
             case FINISHED, FAILED, EVENT_NOT_SET ->
-                    new Taken.Breach("sent an event without content");
+                    new EventAction.Violation("sent an event without content");
         };
     }
 
-    private Taken takeStarted(GenerationEvent event) {
+    private EventAction takeStarted(GenerationEvent event) {
         if (promptTokens >= 0) {
-            return new Taken.Breach("began one generation twice");
+            return new EventAction.Violation("began one generation twice");
         }
         promptTokens = event.getStarted().getPromptTokens();
         if (startedPassed) {
-            return new Taken.Swallow();
+            return new EventAction.Drop();
         }
         startedPassed = true;
-        return new Taken.Pass(event);
+        return new EventAction.Forward(event);
     }
 
-    private Taken takeRerouted(Rerouted rerouted) {
+    private EventAction takeRerouted(Rerouted rerouted) {
         Ticket now = ticket;
         if (now == null || rerouted.getEpoch() <= now.epoch()) {
-            return new Taken.Breach("went back to an older route");
+            return new EventAction.Violation("went back to an older route");
         }
         try {
             ticket =
@@ -233,30 +233,30 @@ public final class ResumePlan {
                             now.generation(),
                             now.extendedSampling());
         } catch (IllegalArgumentException e) {
-            return new Taken.Breach("went over to a route that is none");
+            return new EventAction.Violation("went over to a route that is none");
         }
-        return new Taken.Swallow();
+        return new EventAction.Drop();
     }
 
-    private Taken takeDelta(GenerationEvent event, Delta delta) {
+    private EventAction takeDelta(GenerationEvent event, Delta delta) {
         if (promptTokens < 0 || ticket == null) {
-            return new Taken.Breach("sent tokens before it began");
+            return new EventAction.Violation("sent tokens before it began");
         }
         int expected = promptTokens + committed.size();
         if (delta.getTokensCount() > 0 && delta.getPosition() != expected) {
-            return new Taken.Breach(
+            return new EventAction.Violation(
                     "sent tokens from position %d where %d was due"
                             .formatted(delta.getPosition(), expected));
         }
         if (expected + delta.getTokensCount() > ticket.maxPositions()) {
-            return new Taken.Breach("sent more tokens than its ticket allows");
+            return new EventAction.Violation("sent more tokens than its ticket allows");
         }
         heardTokens = true;
         failures = 0;
         lostSinceToken.clear();
         committed.addAll(delta.getTokensList());
         deliveredBytes += delta.getText().getBytes(StandardCharsets.UTF_8).length;
-        return new Taken.Pass(event);
+        return new EventAction.Forward(event);
     }
 
     /** The last event as the reader should see it: counts cover every head that took part. */
@@ -272,12 +272,12 @@ public final class ResumePlan {
      * @param problem what happened
      * @param worker id of the worker at fault
      */
-    public Next failed(Problem problem, String worker, long nowMillis) {
+    public Decision failed(Problem problem, String worker, long nowMillis) {
         if (ComputeFaults.matches(problem)) {
             return computeFailed(problem.message(), worker, nowMillis);
         }
         if (!problem.kind().retryable()) {
-            return new Next.GiveUp(problem);
+            return new Decision.GiveUp(problem);
         }
         computeFault = null;
         loss = problem;
@@ -293,26 +293,26 @@ public final class ResumePlan {
             lostSinceToken.add(worker);
         }
         if (failures < MAX_ATTEMPTS) {
-            return new Next.TryAgain(0);
+            return new Decision.Retry(0);
         }
         boolean hopeless =
                 lostSinceToken.size() >= MAX_ATTEMPTS
                         || forTheQueue
                         || nowMillis - firstFailureMillis >= patience.healingMillis();
-        return hopeless ? new Next.GiveUp(problem) : new Next.TryAgain(MAX_PAUSE_MILLIS);
+        return hopeless ? new Decision.GiveUp(problem) : new Decision.Retry(MAX_PAUSE_MILLIS);
     }
 
-    private Next computeFailed(String cause, String worker, long nowMillis) {
+    private Decision computeFailed(String cause, String worker, long nowMillis) {
         faultyWorkers.add(worker);
         computeFault = cause;
         loss = Problems.lost(cause); // reported if the other workers stay full
         lossMillis = nowMillis;
         pauseMillis = patience.pauseMillis();
-        return ++computeFaults < MAX_ATTEMPTS ? new Next.TryAgain(0) : failedOnEveryRoute();
+        return ++computeFaults < MAX_ATTEMPTS ? new Decision.Retry(0) : failedOnEveryRoute();
     }
 
-    private Next failedOnEveryRoute() {
-        return new Next.GiveUp(
+    private Decision failedOnEveryRoute() {
+        return new Decision.GiveUp(
                 ComputeFaults.of(
                         "The model failed on every route tried. Ask the pool's operator to check the model file and these workers: %s. Cause: %s"
                                 .formatted(String.join(", ", faultyWorkers), computeFault)));
@@ -328,8 +328,8 @@ public final class ResumePlan {
      *
      * @param worker id of the worker whose loss began it
      */
-    public Next withoutSpare(Problem problem, String worker, long nowMillis) {
-        Next next = failed(problem, worker, nowMillis);
+    public Decision withoutSpare(Problem problem, String worker, long nowMillis) {
+        Decision next = failed(problem, worker, nowMillis);
         headWithoutSpare = true;
         lossMillis = nowMillis - patience.spareMillis();
         return next;
@@ -345,10 +345,10 @@ public final class ResumePlan {
      *
      * @param healing whether the pool is on its way to serve the model again
      */
-    public Next noRoute(Problem problem, boolean healing, long nowMillis) {
+    public Decision noRoute(Problem problem, boolean healing, long nowMillis) {
         Problem before = loss;
         if (before == null || !problem.kind().retryable()) {
-            return new Next.GiveUp(problem);
+            return new Decision.GiveUp(problem);
         }
         if (computeFault != null && problem.kind() == Problem.Kind.MODEL_INCOMPLETE) {
             return failedOnEveryRoute();
@@ -357,15 +357,15 @@ public final class ResumePlan {
         int most =
                 healing && computeFault == null ? patience.healingMillis() : patience.spareMillis();
         if (!wait || nowMillis - lossMillis >= most) {
-            return new Next.GiveUp(before.withoutRoute(problem));
+            return new Decision.GiveUp(before.withoutRoute(problem));
         }
         int pause = pauseMillis;
         pauseMillis = Math.min(2 * pause, MAX_PAUSE_MILLIS);
-        return new Next.TryAgain(pause);
+        return new Decision.Retry(pause);
     }
 
     /** A repair of the session is over, if the route is not the first of its turn. */
-    void tellRepaired(Repairs log) {
+    void tellRepaired(RepairTracker log) {
         Ticket newest = ticket();
         if (newest != null && epoch() > turn()) {
             log.finished(newest.session(), epoch());
@@ -373,7 +373,7 @@ public final class ResumePlan {
     }
 
     /** The generation is over. */
-    void tellEnded(Repairs log, boolean well) {
+    void tellEnded(RepairTracker log, boolean well) {
         Ticket newest = ticket();
         if (newest != null) {
             log.ended(newest.session(), well);

@@ -61,7 +61,10 @@ final class SamplerOrder {
                     Map.entry("a", "adaptive_p"),
                     Map.entry("f", "tfs_z"));
 
-    /** Always off here: {@link Unsupported} refuses the parameters that would turn them on. */
+    /**
+     * Always off here: {@link UnsupportedParameters} refuses the parameters that would turn them
+     * on.
+     */
     private static final Set<String> INACTIVE = Set.of("adaptive_p", "tfs_z", "tfs");
 
     /** The samplers behind KoboldCpp's numbers; 3 is tail-free sampling. */
@@ -82,7 +85,7 @@ final class SamplerOrder {
      *
      * @param adjusted receives the names of parameters that are set but have no effect
      */
-    static void apply(Fields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
+    static void apply(JsonFields fields, SamplingMessage.Builder sampling, List<String> adjusted) {
         String field = fields.spelling(NAMES);
         List<String> entries = entries(fields, field);
         if (entries.isEmpty()) {
@@ -97,7 +100,7 @@ final class SamplerOrder {
         }
         List<SamplerType> active = order.stream().filter(type -> isOn(type, sampling)).toList();
         if (Set.copyOf(active).size() < active.size()) {
-            throw new RefusedRequest(field, field + " may name each sampler only once.");
+            throw new InvalidRequestException(field, field + " may name each sampler only once.");
         }
         if (!active.equals(active.stream().sorted().toList())) {
             active.forEach(type -> sampling.getExtendedBuilder().addSamplers(type.wireName()));
@@ -105,7 +108,7 @@ final class SamplerOrder {
     }
 
     /** An array, names separated by semicolons or commas, or one letter per sampler. */
-    private static List<String> entries(Fields fields, String field) {
+    private static List<String> entries(JsonFields fields, String field) {
         JsonNode given = fields.get(field);
         if (given == null) {
             return List.of();
@@ -126,10 +129,10 @@ final class SamplerOrder {
                             .filter(entry -> !entry.isEmpty())
                             .toList();
         } else {
-            throw new RefusedRequest(field, field + " must be an array.");
+            throw new InvalidRequestException(field, field + " must be an array.");
         }
         if (entries.size() > MAX_ENTRIES) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     field, "%s may have at most %d entries.".formatted(field, MAX_ENTRIES));
         }
         return entries;
@@ -153,13 +156,13 @@ final class SamplerOrder {
         return order;
     }
 
-    private static RefusedRequest unknown(String name) {
+    private static InvalidRequestException unknown(String name) {
         String known =
                 Arrays.stream(SamplerType.values())
                         .map(SamplerType::wireName)
                         .collect(Collectors.joining(", "));
         String quoted = name.length() <= MAX_QUOTED_CHARS ? name : "";
-        return new RefusedRequest(
+        return new InvalidRequestException(
                 SAMPLERS,
                 "samplers names the unsupported sampler \"%s\"; choose from %s."
                         .formatted(quoted, known));
@@ -170,7 +173,7 @@ final class SamplerOrder {
         List<SamplerType> order = new ArrayList<>(List.of(DRY));
         for (String entry : entries) {
             if (!entry.matches("[0-6]")) {
-                throw new RefusedRequest(
+                throw new InvalidRequestException(
                         KOBOLD_ORDER, KOBOLD_ORDER + " must hold numbers from 0 to 6.");
             }
             order.addAll(KOBOLD_SAMPLERS.get(Integer.parseInt(entry)));
@@ -182,7 +185,7 @@ final class SamplerOrder {
     /** Turns a sampler off, and reports the parameters that had turned it on. */
     static void turnOff(
             SamplerType type,
-            Fields fields,
+            JsonFields fields,
             SamplingMessage.Builder sampling,
             List<String> adjusted) {
         if (!isOn(type, sampling)) {

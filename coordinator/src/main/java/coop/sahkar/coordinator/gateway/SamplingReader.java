@@ -48,7 +48,7 @@ final class SamplingReader {
                             ExtendedSamplingReader.NAMES,
                             LogitBiasReader.NAMES,
                             SamplerOrder.NAMES,
-                            Unsupported.SAMPLER_NAMES)
+                            UnsupportedParameters.SAMPLER_NAMES)
                     .flatMap(List::stream)
                     .toList();
 
@@ -60,7 +60,7 @@ final class SamplingReader {
      * @param drawnSeed the seed if the request has none
      * @param adjusted receives the names of parameters that are set but have no effect
      */
-    static SamplingMessage read(Fields fields, long drawnSeed, List<String> adjusted) {
+    static SamplingMessage read(JsonFields fields, long drawnSeed, List<String> adjusted) {
         String windowName = fields.spelling(PENALTY_WINDOW);
         long window =
                 fields.whole(windowName, -1, Limits.MAX_POSITIONS)
@@ -94,7 +94,7 @@ final class SamplingReader {
         return sampling.build();
     }
 
-    private static long seed(Fields fields, long drawnSeed) {
+    private static long seed(JsonFields fields, long drawnSeed) {
         String name = fields.spelling(SEED);
         JsonNode seed = fields.get(name);
         long asked =
@@ -106,20 +106,20 @@ final class SamplingReader {
         return asked == ANY_SEED || asked == LLAMA_SEED ? drawnSeed : asked;
     }
 
-    private static long topK(Fields fields) {
+    private static long topK(JsonFields fields) {
         return Math.max(0, fields.whole("top_k", -1, RequestRules.MAX_TOP_K).orElse(0));
     }
 
-    private static float nucleus(Fields fields, String name) {
+    private static float nucleus(JsonFields fields, String name) {
         float value = number(fields, name, 1);
         return value == 0 ? ALMOST_ZERO : value;
     }
 
-    static float number(Fields fields, String name, float absent) {
+    static float number(JsonFields fields, String name, float absent) {
         return (float) fields.number(name).orElse(absent);
     }
 
-    private static void readEnds(Fields fields, SamplingMessage.Builder sampling) {
+    private static void readEnds(JsonFields fields, SamplingMessage.Builder sampling) {
         long least = fields.whole(fields.spelling(MIN_TOKENS), 0, Integer.MAX_VALUE).orElse(0);
         sampling.setMinTokens(
                 fields.flag(fields.spelling(IGNORE_EOS))
@@ -130,14 +130,15 @@ final class SamplingReader {
             return;
         }
         if (!tokens.isArray() || tokens.size() > Limits.MAX_STOPS) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     STOP_TOKENS,
                     "%s must be an array of at most %d ids of tokens."
                             .formatted(STOP_TOKENS, Limits.MAX_STOPS));
         }
         for (JsonNode token : tokens) {
             if (!token.isInt() || token.intValue() < 0) {
-                throw new RefusedRequest(STOP_TOKENS, STOP_TOKENS + " must hold ids of tokens.");
+                throw new InvalidRequestException(
+                        STOP_TOKENS, STOP_TOKENS + " must hold ids of tokens.");
             }
             sampling.addStopTokens(token.intValue());
         }

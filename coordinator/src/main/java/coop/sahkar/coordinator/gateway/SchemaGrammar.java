@@ -46,7 +46,7 @@ final class SchemaGrammar {
      * A grammar for a schema.
      *
      * @param at the schema's place in the request, for what is refused
-     * @throws RefusedRequest naming the keyword that cannot be honoured
+     * @throws InvalidRequestException naming the keyword that cannot be honoured
      */
     static String of(JsonNode schema, String at) {
         return of(schema, at, "");
@@ -59,7 +59,7 @@ final class SchemaGrammar {
         made.rules.put("root", made.rule(schema, at));
         String text = made.text();
         if (text.length() > Limits.MAX_GRAMMAR_CHARS) {
-            throw new RefusedRequest(at, at + " makes too large a grammar; ask for less.");
+            throw new InvalidRequestException(at, at + " makes too large a grammar; ask for less.");
         }
         return text;
     }
@@ -88,7 +88,8 @@ final class SchemaGrammar {
 
     private String add(String body, String at) {
         if (rules.size() >= GatewayLimits.MAX_SCHEMA_RULES) {
-            throw new RefusedRequest(top, at + ": the schema has too many parts; ask for less.");
+            throw new InvalidRequestException(
+                    top, at + ": the schema has too many parts; ask for less.");
         }
         String name = prefix + "r" + rules.size();
         rules.put(name, body);
@@ -98,7 +99,7 @@ final class SchemaGrammar {
     /** The name of a rule for a schema. */
     private String rule(JsonNode schema, String at) {
         if (depth >= GatewayLimits.MAX_SCHEMA_DEPTH) {
-            throw new RefusedRequest(top, top + " nests too deep; ask for less.");
+            throw new InvalidRequestException(top, top + " nests too deep; ask for less.");
         }
         depth++;
         String name = unfolded(schema, at);
@@ -111,12 +112,12 @@ final class SchemaGrammar {
             return use("value");
         }
         if (!(schema instanceof ObjectNode object)) {
-            throw new RefusedRequest(at, at + " must be a schema, an object.");
+            throw new InvalidRequestException(at, at + " must be a schema, an object.");
         }
-        SchemaWords.check(object, at);
-        Fields fields = new Fields(object);
+        SchemaKeywords.check(object, at);
+        JsonFields fields = new JsonFields(object);
         if (fields.has("$ref")) {
-            return reference(Fields.text(object.get("$ref"), at + ".$ref"), at);
+            return reference(JsonFields.text(object.get("$ref"), at + ".$ref"), at);
         }
         if (object.has("const") || fields.has("enum")) {
             return add(choices(object, types(fields, at), at), at);
@@ -130,7 +131,7 @@ final class SchemaGrammar {
         }
         List<String> types = types(fields, at);
         if (types.isEmpty()) {
-            SchemaWords.requireUnbounded(object, at);
+            SchemaKeywords.requireUnbounded(object, at);
             return use("value");
         }
         List<String> bodies = new ArrayList<>();
@@ -142,7 +143,7 @@ final class SchemaGrammar {
         String known = references.get(pointer);
         if (known != null) {
             if (unfolding.contains(pointer)) {
-                throw new RefusedRequest(
+                throw new InvalidRequestException(
                         at + ".$ref", at + ".$ref goes round in a circle that holds nothing.");
             }
             return known;
@@ -161,7 +162,7 @@ final class SchemaGrammar {
     private JsonNode target(String pointer, String at) {
         String place = at + ".$ref";
         if (!pointer.startsWith("#")) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     place, place + " must point into the schema, such as #/$defs/a.");
         }
         JsonNode target = whole;
@@ -171,7 +172,7 @@ final class SchemaGrammar {
             }
         }
         if (target.isMissingNode()) {
-            throw new RefusedRequest(place, place + " points to nothing.");
+            throw new InvalidRequestException(place, place + " points to nothing.");
         }
         return target;
     }
@@ -185,12 +186,13 @@ final class SchemaGrammar {
         }
         List<String> literals = new ArrayList<>();
         for (JsonNode value : values) {
-            if (types.isEmpty() || types.stream().anyMatch(type -> SchemaWords.is(value, type))) {
+            if (types.isEmpty()
+                    || types.stream().anyMatch(type -> SchemaKeywords.is(value, type))) {
                 literals.add(JsonRules.literal(value));
             }
         }
         if (literals.isEmpty()) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     at + ".enum", at + ".enum must list at least one value of the type.");
         }
         return String.join(" | ", literals);
@@ -199,21 +201,21 @@ final class SchemaGrammar {
     private String alternatives(JsonNode schemas, String word, String at) {
         String place = at + "." + word;
         if (!schemas.isArray() || schemas.isEmpty()) {
-            throw new RefusedRequest(place, place + " must list at least one schema.");
+            throw new InvalidRequestException(place, place + " must list at least one schema.");
         }
         if (word.equals("allOf") && schemas.size() > 1) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     place, place + " with several schemas is not supported; write one.");
         }
         List<String> names = new ArrayList<>();
-        RefusedRequest refused = null;
+        InvalidRequestException refused = null;
         for (int i = 0; i < schemas.size(); i++) {
             if (!schemas.get(i).isContainer() && !schemas.get(i).isBoolean()) {
                 rule(schemas.get(i), place + "[" + i + "]"); // says what is wrong
             }
             try {
                 names.add(possible(schemas.get(i), place + "[" + i + "]"));
-            } catch (RefusedRequest impossible) {
+            } catch (InvalidRequestException impossible) {
                 refused = refused == null ? impossible : refused;
             }
         }
@@ -231,7 +233,7 @@ final class SchemaGrammar {
         int depthBefore = depth;
         try {
             return rule(schema, at);
-        } catch (RefusedRequest impossible) {
+        } catch (InvalidRequestException impossible) {
             rules.clear();
             rules.putAll(rulesBefore);
             references.clear();
@@ -243,7 +245,7 @@ final class SchemaGrammar {
         }
     }
 
-    private static List<String> types(Fields fields, String at) {
+    private static List<String> types(JsonFields fields, String at) {
         JsonNode node = fields.get("type");
         List<String> types = new ArrayList<>();
         if (node == null) {
@@ -260,14 +262,14 @@ final class SchemaGrammar {
             types.add(node.isString() ? node.stringValue() : "");
         }
         if (types.isEmpty() || !TYPES.containsAll(types)) {
-            throw new RefusedRequest(at + ".type", at + ".type must name JSON types.");
+            throw new InvalidRequestException(at + ".type", at + ".type must name JSON types.");
         }
         return types;
     }
 
-    private String ofType(String type, Fields fields, String at) {
+    private String ofType(String type, JsonFields fields, String at) {
         return switch (type) {
-            case "object" -> object(SchemaWords.map(fields, at), at);
+            case "object" -> object(SchemaKeywords.map(fields, at), at);
             case "array" -> array(fields, at);
             case "string" -> string(fields, at);
             case "integer" -> integer(fields, at);
@@ -279,10 +281,10 @@ final class SchemaGrammar {
         };
     }
 
-    private String object(Fields fields, String at) {
+    private String object(JsonFields fields, String at) {
         JsonNode more = fields.get("additionalProperties");
         if (more != null && !more.isBoolean() && !more.isObject()) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     at + ".additionalProperties",
                     at + ".additionalProperties must be true, false or a schema.");
         }
@@ -319,44 +321,44 @@ final class SchemaGrammar {
     }
 
     /** The properties that have names: a record's keys may be listed apart from their values. */
-    private ObjectNode declared(Fields fields, @Nullable JsonNode more, String at) {
+    private ObjectNode declared(JsonFields fields, @Nullable JsonNode more, String at) {
         ObjectNode declared = Json.object();
-        Fields properties = fields.inner("properties");
+        JsonFields properties = fields.inner("properties");
         if (properties != null) {
             declared.setAll(properties.object());
         }
         if (more != null && more.isObject()) {
-            Fields names = names(fields, at);
+            JsonFields names = names(fields, at);
             for (JsonNode list :
                     Arrays.asList(
                             names == null ? null : names.get("enum"), fields.get("required"))) {
                 for (JsonNode name : list == null ? List.<JsonNode>of() : list.values()) {
-                    declared.putIfAbsent(Fields.text(name, at + ".propertyNames"), more);
+                    declared.putIfAbsent(JsonFields.text(name, at + ".propertyNames"), more);
                 }
             }
         }
         return declared;
     }
 
-    private @Nullable Fields names(Fields fields, String at) {
-        Fields names = fields.inner("propertyNames");
+    private @Nullable JsonFields names(JsonFields fields, String at) {
+        JsonFields names = fields.inner("propertyNames");
         return names != null
                         && names.has("$ref")
                         && target(names.text("$ref", ""), at) instanceof ObjectNode described
-                ? new Fields(described)
+                ? new JsonFields(described)
                 : names;
     }
 
     /** The names of other properties. */
-    private String key(Fields fields, String at) {
-        Fields names = names(fields, at);
+    private String key(JsonFields fields, String at) {
+        JsonFields names = names(fields, at);
         if (names == null) {
             return use("string");
         }
         String place = at + ".propertyNames";
-        SchemaWords.check(names.object(), place);
+        SchemaKeywords.check(names.object(), place);
         if (!names.text("type", "string").equals("string")) {
-            throw new RefusedRequest(place, place + " must allow strings.");
+            throw new InvalidRequestException(place, place + " must allow strings.");
         }
         return string(names, place);
     }
@@ -380,19 +382,20 @@ final class SchemaGrammar {
         Set<String> required = new LinkedHashSet<>();
         String place = at + ".required";
         if (names != null && !names.isArray()) {
-            throw new RefusedRequest(place, place + " must be an array of names.");
+            throw new InvalidRequestException(place, place + " must be an array of names.");
         }
         for (JsonNode name : names == null ? List.<JsonNode>of() : names.values()) {
-            String text = Fields.text(name, place);
+            String text = JsonFields.text(name, place);
             if (!properties.has(text)) {
-                throw new RefusedRequest(place, place + " names what properties does not declare.");
+                throw new InvalidRequestException(
+                        place, place + " names what properties does not declare.");
             }
             required.add(text);
         }
         return required;
     }
 
-    private String array(Fields fields, String at) {
+    private String array(JsonFields fields, String at) {
         JsonNode items = fields.get("items");
         int least = count(fields, "minItems", 0, at);
         int most = count(fields, "maxItems", -1, at);
@@ -418,13 +421,14 @@ final class SchemaGrammar {
             @Nullable JsonNode firsts, @Nullable JsonNode others, int least, int most, String at) {
         String place = at + ".prefixItems";
         if (firsts == null || !firsts.isArray() || firsts.isEmpty()) {
-            throw new RefusedRequest(place, place + " must list at least one schema.");
+            throw new InvalidRequestException(place, place + " must list at least one schema.");
         }
         requireOrder(least, most, at, "Items");
         int size = Math.max(least, most < 0 ? firsts.size() : Math.min(most, firsts.size()));
         boolean closed = others != null && others.isBoolean() && !others.booleanValue();
         if (size > firsts.size() && closed) {
-            throw new RefusedRequest(at + ".minItems", at + ".minItems is above what may stand.");
+            throw new InvalidRequestException(
+                    at + ".minItems", at + ".minItems is above what may stand.");
         }
         List<String> items = new ArrayList<>();
         for (int i = 0; i < Math.min(size, firsts.size()); i++) {
@@ -440,11 +444,11 @@ final class SchemaGrammar {
         return add("\"[\" " + String.join(" " + use("comma") + " ", items) + " \"]\"", at);
     }
 
-    private String string(Fields fields, String at) {
+    private String string(JsonFields fields, String at) {
         int least = count(fields, "minLength", 0, at);
         int most =
                 (int) fields.whole("maxLength", at + ".maxLength", 0, Integer.MAX_VALUE).orElse(-1);
-        String form = TextForms.grammar(fields, least, most, at);
+        String form = StringFormats.grammar(fields, least, most, at);
         if (form != null) {
             needs(form);
             return add("\"\\\"\" " + form + " \"\\\"\"", at);
@@ -453,22 +457,23 @@ final class SchemaGrammar {
             return use("string");
         }
         requireOrder(least, most, at, "Length");
-        return add("\"\\\"\" " + TextForms.ofLength(use("char"), least, most) + " \"\\\"\"", at);
+        return add(
+                "\"\\\"\" " + StringFormats.ofLength(use("char"), least, most) + " \"\\\"\"", at);
     }
 
     private static void requireOrder(int least, int most, String at, String what) {
         if (most >= 0 && least > most) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     at + ".min" + what, "%s.min%s is above max%s.".formatted(at, what, what));
         }
     }
 
-    private static int count(Fields fields, String word, int absent, String at) {
+    private static int count(JsonFields fields, String word, int absent, String at) {
         return (int)
                 fields.whole(word, at + "." + word, 0, Limits.MAX_GRAMMAR_REPEATS).orElse(absent);
     }
 
-    private String integer(Fields fields, String at) {
+    private String integer(JsonFields fields, String at) {
         IntegerRange range = IntegerRange.of(fields, at);
         return range == null ? use("integer") : add(range.grammar(), at);
     }

@@ -28,10 +28,10 @@ final class SessionSizer {
                     .addMessages(ChatMessage.newBuilder().setRole("user").setContent("?"))
                     .build();
 
-    private final HeadQuestions heads;
+    private final TokenizerClient heads;
     private final Map<String, Integer> templateTokens = new ConcurrentHashMap<>();
 
-    SessionSizer(HeadQuestions heads) {
+    SessionSizer(TokenizerClient heads) {
         this.heads = heads;
     }
 

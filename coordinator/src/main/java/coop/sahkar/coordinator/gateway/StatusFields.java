@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.page.Machines;
+import coop.sahkar.coordinator.page.WorkerListing;
 import coop.sahkar.proto.v1.AssignedShard;
 import coop.sahkar.proto.v1.AuditsStatus;
 import coop.sahkar.proto.v1.ModelCoverage;
@@ -46,7 +46,7 @@ public final class StatusFields {
         fields.put("endpoint", hello.getEndpoint());
         fields.put("software", hello.getSoftware());
         fields.put("library", hello.getLibrary());
-        fields.put("memory_bytes", Machines.lentBytes(worker));
+        fields.put("memory_bytes", WorkerListing.lentBytes(worker));
         fields.put("card_bytes", worker.getCardBytes());
         fields.put("threads", hello.getThreads());
         fields.put("present", worker.getPresent());

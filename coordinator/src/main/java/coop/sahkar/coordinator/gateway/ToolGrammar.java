@@ -34,7 +34,7 @@ final class ToolGrammar {
                     .formatted(CallSyntax.REST, CallSyntax.ARGUMENTS_FIRST, CallSyntax.MEMBERS);
 
     private final Set<String> rules = new LinkedHashSet<>();
-    private final LooseSchema loose = new LooseSchema();
+    private final SchemaRelaxer loose = new SchemaRelaxer();
 
     /** Whether arguments follow a schema only where they must, so that many functions fit. */
     private final boolean brief;
@@ -47,7 +47,7 @@ final class ToolGrammar {
      * A grammar for calls, or for calls and other text.
      *
      * @param form grammar of the other text; empty: an answer must be a call
-     * @throws RefusedRequest naming what cannot be had
+     * @throws InvalidRequestException naming what cannot be had
      */
     static String of(List<ToolReader.Tool> tools, boolean parallel, String form) {
         ToolGrammar made = new ToolGrammar(false);
@@ -72,7 +72,7 @@ final class ToolGrammar {
      * large a grammar are called in whatever way the model likes.
      *
      * @return empty for none
-     * @throws RefusedRequest naming what cannot be had
+     * @throws InvalidRequestException naming what cannot be had
      */
     static String free(List<ToolReader.Tool> tools, boolean parallel) {
         ToolGrammar made = new ToolGrammar(false);
@@ -127,14 +127,14 @@ final class ToolGrammar {
         String at = tool.at() + ".parameters";
         try {
             return SchemaGrammar.of(tool.parameters(), at, prefix);
-        } catch (RefusedRequest refused) {
+        } catch (InvalidRequestException refused) {
             if (tool.strict()) {
                 throw refused;
             }
         }
         try {
             return SchemaGrammar.of(loose.ofArguments(tool.parameters()), at, prefix);
-        } catch (RefusedRequest impossible) {
+        } catch (InvalidRequestException impossible) {
             return SchemaGrammar.anyObject();
         }
     }
@@ -154,7 +154,7 @@ final class ToolGrammar {
 
     private String text() {
         if (isTooLarge()) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "tools", "tools make too large a grammar; offer fewer or simpler functions.");
         }
         return written();

@@ -83,9 +83,9 @@ final class ToolReader {
     /**
      * Reads a request's functions.
      *
-     * @throws RefusedRequest for the first fault found
+     * @throws InvalidRequestException for the first fault found
      */
-    static Tools read(Fields fields) {
+    static Tools read(JsonFields fields) {
         List<Tool> tools = tools(fields.get("tools"));
         boolean parallel = fields.flag("parallel_tool_calls", true);
         JsonNode choice = fields.get("tool_choice");
@@ -121,7 +121,7 @@ final class ToolReader {
 
     private static List<Tool> atLeastOne(List<Tool> tools) {
         if (tools.isEmpty()) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "tool_choice", "tool_choice asks for a call, but tools offers no function.");
         }
         return tools;
@@ -136,12 +136,12 @@ final class ToolReader {
                 .filter(tool -> tool.name().equals(name.stringValue()))
                 .findFirst()
                 .orElseThrow(() ->
-                        new RefusedRequest(
+                        new InvalidRequestException(
                                 "tool_choice", "tool_choice names a function that tools lacks."));
     }
 
-    private static RefusedRequest wrongChoice() {
-        return new RefusedRequest(
+    private static InvalidRequestException wrongChoice() {
+        return new InvalidRequestException(
                 "tool_choice",
                 "tool_choice must be none, auto, required, allowed_tools, or"
                         + " {\"type\":\"function\",\"function\":{\"name\":\"…\"}}.");
@@ -152,7 +152,7 @@ final class ToolReader {
             return List.of();
         }
         if (!node.isArray() || node.size() > Limits.MAX_TOOLS) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     "tools",
                     "tools must be an array of at most %d functions.".formatted(Limits.MAX_TOOLS));
         }
@@ -164,7 +164,7 @@ final class ToolReader {
             }
             Tool tool = tool(node.get(i), "tools[" + i + "]");
             if (!names.add(tool.name())) {
-                throw new RefusedRequest(
+                throw new InvalidRequestException(
                         tool.at() + ".name", tool.at() + ".name is that of an earlier function.");
             }
             tools.add(tool);
@@ -173,7 +173,7 @@ final class ToolReader {
     }
 
     /** Whether some of what is offered is no function, and left out. */
-    static boolean isLacking(Fields fields) {
+    static boolean isLacking(JsonFields fields) {
         JsonNode tools = fields.get("tools");
         return tools != null && tools.valueStream().anyMatch(ToolReader::isOther);
     }
@@ -186,25 +186,26 @@ final class ToolReader {
 
     private static Tool tool(JsonNode node, String at) {
         if (!node.path("type").asString("").equals("function") && !node.has("function")) {
-            throw new RefusedRequest(at + ".type", at + ".type must be function.");
+            throw new InvalidRequestException(at + ".type", at + ".type must be function.");
         }
         boolean flat = node.path("name").isString(); // as in /v1/responses
         String place = flat ? at : at + ".function";
         if (!((flat ? node : node.get("function")) instanceof ObjectNode object)) {
-            throw new RefusedRequest(place, place + " must be an object with a name.");
+            throw new InvalidRequestException(place, place + " must be an object with a name.");
         }
         String name = object.path("name").isString() ? object.get("name").stringValue() : "";
         checkName(name, place);
-        Fields fields = new Fields(object);
+        JsonFields fields = new JsonFields(object);
         JsonNode description = fields.get("description");
         JsonNode strict = fields.get("strict");
         if (strict != null && !strict.isBoolean()) {
-            throw new RefusedRequest(place + ".strict", place + ".strict must be true or false.");
+            throw new InvalidRequestException(
+                    place + ".strict", place + ".strict must be true or false.");
         }
         return new Tool(
                 place,
                 name,
-                description == null ? "" : Fields.text(description, place + ".description"),
+                description == null ? "" : JsonFields.text(description, place + ".description"),
                 parameters(fields.get("parameters"), place + ".parameters"),
                 strict != null && strict.booleanValue());
     }
@@ -212,7 +213,7 @@ final class ToolReader {
     /** Refuses what cannot be a function's name. */
     static void checkName(String name, String at) {
         if (!NAME.matcher(name).matches()) {
-            throw new RefusedRequest(
+            throw new InvalidRequestException(
                     at + ".name",
                     at
                             + ".name must have 1 to %d letters, digits, underscores, hyphens, dots and slashes."
@@ -230,6 +231,6 @@ final class ToolReader {
             boolean said = object.propertyNames().stream().anyMatch(SAY_TYPE::contains);
             return said ? object : object.deepCopy().put("type", "object");
         }
-        throw new RefusedRequest(at, at + " must be the JSON schema of an object.");
+        throw new InvalidRequestException(at, at + " must be the JSON schema of an object.");
     }
 }

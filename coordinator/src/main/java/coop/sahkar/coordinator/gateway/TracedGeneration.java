@@ -16,7 +16,7 @@ import java.util.List;
  * models, and nothing of what was said. Without OpenTelemetry's agent in the process it does
  * nothing.
  */
-final class TracedGeneration extends Onlooker {
+final class TracedGeneration extends ForwardingListener {
     private static final String CANCELLED = "cancelled";
     private static final AttributeKey<List<String>> FINISH_REASONS =
             AttributeKey.stringArrayKey("gen_ai.response.finish_reasons");

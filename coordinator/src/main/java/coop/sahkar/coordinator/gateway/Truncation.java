@@ -11,7 +11,7 @@ import java.util.function.IntPredicate;
 import java.util.stream.IntStream;
 
 /**
- * The ways to shorten a request, from which {@link Fitting} chooses by token count. Pure.
+ * The ways to shorten a request, from which {@link ContextTruncator} chooses by token count. Pure.
  *
  * <p>A chat first loses its oldest turns, then the oldest tool rounds of its latest turn. If that
  * is not enough, its longest texts lose their middle. Last, it loses system messages and parallel
@@ -42,7 +42,7 @@ final class Truncation {
     /** The strategies for a request, in the order in which to try them. */
     static List<Strategy> strategies(OpenAiRequest request, int context) {
         GenerateRequest generate = request.generate();
-        Gap gap = request.prompts().gap();
+        FillInMiddle gap = request.prompts().gap();
         String prompt = generate.getPrompt();
         if (gap != null) {
             return List.of(
@@ -53,7 +53,7 @@ final class Truncation {
                                             generate.toBuilder()
                                                     .setPrompt(end(prompt, chars))
                                                     .build(),
-                                            new Gap(
+                                            new FillInMiddle(
                                                     start(gap.behind(), chars),
                                                     gap.begun(),
                                                     gap.files()))));

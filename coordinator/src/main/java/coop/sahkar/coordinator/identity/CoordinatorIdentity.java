@@ -142,7 +142,7 @@ public final class CoordinatorIdentity implements AutoCloseable {
             return new Joining(folder, time).renew(old, coordinators, hosts);
         }
         try {
-            Credentials fresh = Founding.issue(own, old.name(), hosts, time.unixMillis());
+            Credentials fresh = CaBootstrap.issue(own, old.name(), hosts, time.unixMillis());
             folder.keep(fresh, List.of());
             return fresh;
         } catch (GeneralSecurityException e) {

@@ -12,29 +12,29 @@ final class AccountWindow {
     /** What waiting for one's own answers is worth trying again after. */
     private static final long SESSION_RETRY_MILLIS = 1_000;
 
-    private record Held(Wish wish, long tokens, long atMillis) {}
+    private record Reservation(QuotaRequest wish, long tokens, long atMillis) {}
 
     private final SlidingWindow requests = new SlidingWindow();
     private final SlidingWindow tokens = new SlidingWindow();
-    private final Map<String, Held> held = new LinkedHashMap<>();
+    private final Map<String, Reservation> held = new LinkedHashMap<>();
     private long day;
     private long tokensOfDay;
 
-    AccountWindow(Moment now) {
+    AccountWindow(ClockReading now) {
         this.day = now.day();
     }
 
     /** So much was used today at least, as was written down: by another leader, or before. */
-    void atLeast(long tokens, Moment now) {
+    void atLeast(long tokens, ClockReading now) {
         forget(now);
         tokensOfDay = Math.max(tokensOfDay, tokens);
     }
 
     /** Takes what a request needs, or nothing. */
-    Verdict take(Wish wish, Tier tier, Moment now) {
+    LimitDecision take(QuotaRequest wish, Tier tier, ClockReading now) {
         forget(now);
         if (held.containsKey(wish.id())) { // asked twice, as when the first answer was lost
-            return new Verdict.Granted(requests(tier, now), tokens(tier, now));
+            return new LimitDecision.Granted(requests(tier, now), tokens(tier, now));
         }
         Limit limit = Limit.REQUESTS_PER_MINUTE;
         long wait = room(requests, 1, tier.requestsPerMinute(), now);
@@ -52,25 +52,25 @@ final class AccountWindow {
             wait = now.millisToMidnight();
         }
         if (wait > 0) {
-            return new Verdict.Refused(limit, wait, requests(tier, now), tokens(tier, now));
+            return new LimitDecision.Refused(limit, wait, requests(tier, now), tokens(tier, now));
         }
         note(wish, now);
-        return new Verdict.Granted(requests(tier, now), tokens(tier, now));
+        return new LimitDecision.Granted(requests(tier, now), tokens(tier, now));
     }
 
     /** Counts what somebody else has granted. */
-    void note(Wish wish, Moment now) {
+    void note(QuotaRequest wish, ClockReading now) {
         forget(now);
         requests.add(1, now.millis());
         tokens.add(wish.tokens(), now.millis());
         tokensOfDay += wish.tokens();
-        held.put(wish.id(), new Held(wish, wish.tokens(), now.millis()));
+        held.put(wish.id(), new Reservation(wish, wish.tokens(), now.millis()));
     }
 
     /** Puts what was really used in the place of what was taken. */
-    void settle(Settlement end, Moment now) {
+    void settle(Settlement end, ClockReading now) {
         forget(now);
-        Held taken = held.remove(end.id());
+        Reservation taken = held.remove(end.id());
         long before = taken == null ? 0 : taken.tokens();
         long more = end.tokens() - before;
         tokensOfDay = Math.max(0, tokensOfDay + more);
@@ -87,27 +87,27 @@ final class AccountWindow {
     }
 
     /** Answers under way. */
-    int sessions(Moment now) {
+    int sessions(ClockReading now) {
         forget(now);
         return held.values().stream().mapToInt(h -> h.wish().sessions()).sum();
     }
 
-    long requestsThisMinute(Moment now) {
+    long requestsThisMinute(ClockReading now) {
         return requests.used(now.millis());
     }
 
-    long tokensThisMinute(Moment now) {
+    long tokensThisMinute(ClockReading now) {
         return tokens.used(now.millis());
     }
 
     /** Without what is held for answers under way. */
-    long tokensToday(Moment now) {
+    long tokensToday(ClockReading now) {
         forget(now);
         return Math.max(0, tokensOfDay - heldTokens());
     }
 
     /** Whether it need not be remembered. */
-    boolean idle(Moment now) {
+    boolean idle(ClockReading now) {
         forget(now);
         return held.isEmpty()
                 && tokensOfDay == 0
@@ -116,18 +116,18 @@ final class AccountWindow {
     }
 
     /** Whoever wants more than the limit itself gets it when nothing else is used. */
-    private static long room(SlidingWindow window, long wanted, long limit, Moment now) {
+    private static long room(SlidingWindow window, long wanted, long limit, ClockReading now) {
         return limit == 0
                 ? 0
                 : window.millisUntilAtMost(limit - Math.min(wanted, limit), now.millis());
     }
 
-    private boolean spent(Wish wish, Tier tier) {
+    private boolean spent(QuotaRequest wish, Tier tier) {
         long limit = tier.tokensPerDay();
         return limit > 0 && tokensOfDay > limit - Math.min(wish.tokens(), limit);
     }
 
-    private boolean crowded(Wish wish, Tier tier) {
+    private boolean crowded(QuotaRequest wish, Tier tier) {
         int limit = tier.concurrentSessions();
         int running = held.values().stream().mapToInt(h -> h.wish().sessions()).sum();
         return limit > 0
@@ -135,11 +135,11 @@ final class AccountWindow {
                 && running > limit - Math.min(wish.sessions(), limit);
     }
 
-    private Budget requests(Tier tier, Moment now) {
+    private Budget requests(Tier tier, ClockReading now) {
         return budget(requests, tier.requestsPerMinute(), now);
     }
 
-    private Budget tokens(Tier tier, Moment now) {
+    private Budget tokens(Tier tier, ClockReading now) {
         Budget minute = budget(tokens, tier.tokensPerMinute(), now);
         if (tier.tokensPerDay() == 0) {
             return minute;
@@ -150,7 +150,7 @@ final class AccountWindow {
                 : new Budget(tier.tokensPerDay(), left, now.millisToMidnight());
     }
 
-    private static Budget budget(SlidingWindow window, long limit, Moment now) {
+    private static Budget budget(SlidingWindow window, long limit, ClockReading now) {
         if (limit == 0) {
             return Budget.NONE;
         }
@@ -159,10 +159,10 @@ final class AccountWindow {
     }
 
     private long heldTokens() {
-        return held.values().stream().mapToLong(Held::tokens).sum();
+        return held.values().stream().mapToLong(Reservation::tokens).sum();
     }
 
-    private void forget(Moment now) {
+    private void forget(ClockReading now) {
         if (now.day() > day) { // a clock that is set back begins no new day
             day = now.day();
             tokensOfDay = heldTokens();

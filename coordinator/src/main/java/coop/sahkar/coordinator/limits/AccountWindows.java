@@ -21,17 +21,18 @@ final class AccountWindows {
      *
      * @param tokensToday what an account has used today, as far as that was written down
      */
-    Verdict take(Wish wish, Tier tier, Moment now, ToLongFunction<String> tokensToday) {
+    LimitDecision take(
+            QuotaRequest wish, Tier tier, ClockReading now, ToLongFunction<String> tokensToday) {
         return of(wish.account(), now, tokensToday).take(wish, tier, now);
     }
 
     /** Counts what somebody else has granted. */
-    void note(Wish wish, Moment now, ToLongFunction<String> tokensToday) {
+    void note(QuotaRequest wish, ClockReading now, ToLongFunction<String> tokensToday) {
         of(wish.account(), now, tokensToday).note(wish, now);
     }
 
     /** Puts what was really used in the place of what was taken. */
-    void settle(Settlement end, Moment now, ToLongFunction<String> tokensToday) {
+    void settle(Settlement end, ClockReading now, ToLongFunction<String> tokensToday) {
         of(end.account(), now, tokensToday).settle(end, now);
     }
 
@@ -40,7 +41,7 @@ final class AccountWindows {
         return windows;
     }
 
-    private AccountWindow of(String account, Moment now, ToLongFunction<String> tokensToday) {
+    private AccountWindow of(String account, ClockReading now, ToLongFunction<String> tokensToday) {
         AccountWindow known = windows.get(account);
         if (known == null) {
             makeRoom(now);
@@ -51,7 +52,7 @@ final class AccountWindows {
         return known;
     }
 
-    private void makeRoom(Moment now) {
+    private void makeRoom(ClockReading now) {
         Iterator<AccountWindow> eldest = windows.values().iterator();
         for (int i = 0; i < SWEEP && eldest.hasNext(); i++) {
             if (eldest.next().idle(now) || windows.size() >= MAX_ACCOUNTS) {

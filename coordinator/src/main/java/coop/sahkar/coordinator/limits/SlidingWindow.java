@@ -15,11 +15,11 @@ final class SlidingWindow {
     /** Half a second late in sixty is under one part in a hundred. */
     static final int SLICE_MILLIS = 500;
 
-    private static final class Slice {
+    private static final class Bucket {
         final long number;
         long count;
 
-        Slice(long number) {
+        Bucket(long number) {
             this.number = number;
         }
 
@@ -29,7 +29,7 @@ final class SlidingWindow {
         }
     }
 
-    private final Deque<Slice> slices = new ArrayDeque<>();
+    private final Deque<Bucket> slices = new ArrayDeque<>();
     private long total;
 
     /** Counts something; a count of 0 or less changes nothing. */
@@ -39,9 +39,9 @@ final class SlidingWindow {
             return;
         }
         long number = Math.floorDiv(nowMillis, SLICE_MILLIS);
-        Slice last = slices.peekLast();
+        Bucket last = slices.peekLast();
         if (last == null || last.number < number) {
-            last = new Slice(number);
+            last = new Bucket(number);
             slices.addLast(last);
         }
         last.count += count;
@@ -52,7 +52,7 @@ final class SlidingWindow {
     void takeBack(long count, long countedMillis, long nowMillis) {
         forget(nowMillis);
         long number = Math.floorDiv(countedMillis, SLICE_MILLIS);
-        for (Slice slice : slices) {
+        for (Bucket slice : slices) {
             if (slice.number == number) {
                 long back = Math.clamp(count, 0, slice.count);
                 slice.count -= back;
@@ -71,7 +71,7 @@ final class SlidingWindow {
     long millisUntilAtMost(long most, long nowMillis) {
         forget(nowMillis);
         long left = total;
-        for (Slice slice : slices) {
+        for (Bucket slice : slices) {
             if (left <= most) {
                 break;
             }

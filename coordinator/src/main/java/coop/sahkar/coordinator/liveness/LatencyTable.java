@@ -44,7 +44,7 @@ public final class LatencyTable {
      * @param measured whether one of the two measured it
      * @param reachable whether the sender reached the receiver when it last tried
      */
-    public record Way(long micros, boolean measured, boolean reachable) {}
+    public record PathLatency(long micros, boolean measured, boolean reachable) {}
 
     /**
      * A worker said how far its peers are; it replaces what it said before.
@@ -72,21 +72,22 @@ public final class LatencyTable {
     }
 
     /** The way from one worker to another. */
-    public Way way(String from, String to, long nowMillis) {
+    public PathLatency way(String from, String to, long nowMillis) {
         Row there = rows.get(from);
         Row back = rows.get(to);
         Integer said = said(there, to, nowMillis);
         if (said != null && said == UNREACHABLE) {
-            return new Way(0, true, false);
+            return new PathLatency(0, true, false);
         }
         Integer answered = said(back, from, nowMillis);
         if (said != null) {
-            return new Way(said, true, true);
+            return new PathLatency(said, true, true);
         }
         if (answered != null && answered != UNREACHABLE) {
-            return new Way(answered, true, true);
+            return new PathLatency(answered, true, true);
         }
-        return new Way((long) reach(there, nowMillis) + reach(back, nowMillis), false, true);
+        return new PathLatency(
+                (long) reach(there, nowMillis) + reach(back, nowMillis), false, true);
     }
 
     private static @Nullable Integer said(@Nullable Row row, String to, long nowMillis) {

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.liveness;
 
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
@@ -49,7 +49,7 @@ public final class LeaseTable {
         List<ShardStatus> shards = List.of();
         List<HeldShard> held = List.of();
         long diskBytes;
-        CardMemory cards = CardMemory.NONE;
+        GpuMemory cards = GpuMemory.NONE;
         Reach dialled = Reach.DIRECT;
         String relayEndpoint = "";
         final Reservations reservations = new Reservations();
@@ -178,7 +178,7 @@ public final class LeaseTable {
     }
 
     /** A worker said what it lends on graphics cards. */
-    public synchronized void cards(String workerId, long attachment, CardMemory cards) {
+    public synchronized void cards(String workerId, long attachment, GpuMemory cards) {
         Lease lease = current(workerId, attachment);
         if (lease != null) {
             lease.cards = cards.equals(lease.cards) ? lease.cards : cards;
@@ -340,39 +340,36 @@ public final class LeaseTable {
     }
 
     private WorkerPresence neverHeard(String id, long leaseMillis, long nowMillis) {
-        Standing standing =
-                nowMillis - awaitingSinceMillis < leaseMillis ? Standing.AWAITED : Standing.GONE;
+        State standing = nowMillis - awaitingSinceMillis < leaseMillis ? State.AWAITED : State.GONE;
         return new WorkerPresence(id, standing, 0, List.of(), 0, Map.of());
     }
 
     private WorkerPresence presence(
             String id, Lease lease, long leaseMillis, long graceMillis, long nowMillis) {
-        Standing standing;
+        State standing;
         boolean expired = nowMillis - lease.lastHeardMillis >= leaseMillis * timeoutFactor;
         if (expired || (lease.left && !lease.open)) {
-            standing = Standing.GONE;
+            standing = State.GONE;
         } else if (lease.left) {
-            standing = Standing.LEAVING;
+            standing = State.LEAVING;
         } else if (lease.open) {
-            standing = Standing.HERE;
+            standing = State.HERE;
         } else if (nowMillis - lease.endedAtMillis < graceMillis) {
-            standing = Standing.BROKEN_OFF;
+            standing = State.BROKEN_OFF;
         } else {
-            standing = Standing.GONE;
+            standing = State.GONE;
         }
         return new WorkerPresence(
                 id,
                 standing,
                 lease.lastHeardMillis,
-                standing == Standing.HERE || standing == Standing.LEAVING
-                        ? lease.shards
-                        : List.of(),
+                standing == State.HERE || standing == State.LEAVING ? lease.shards : List.of(),
                 lease.generation,
                 lease.reservations.unreported(),
                 reach(lease),
                 lease.relayEndpoint,
                 lease.severalStages,
-                standing == Standing.HERE || standing == Standing.LEAVING ? lease.held : List.of(),
+                standing == State.HERE || standing == State.LEAVING ? lease.held : List.of(),
                 lease.diskBytes,
                 lease.cards);
     }
@@ -388,12 +385,12 @@ public final class LeaseTable {
     }
 
     /** What placement and sources depend on: what is served, and what needs no source any more. */
-    private static List<Served> servingOf(List<ShardStatus> shards) {
+    private static List<ServedShard> servingOf(List<ShardStatus> shards) {
         return shards.stream()
                 .filter(ShardStatus::serving)
-                .map(s -> new Served(s.modelId(), s.span(), s.draft().modelId()))
+                .map(s -> new ServedShard(s.modelId(), s.span(), s.draft().modelId()))
                 .toList();
     }
 
-    private record Served(String modelId, Span span, String draftModelId) {}
+    private record ServedShard(String modelId, Span span, String draftModelId) {}
 }

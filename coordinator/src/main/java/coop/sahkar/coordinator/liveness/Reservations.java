@@ -18,17 +18,17 @@ final class Reservations {
     /** Sessions remembered; the oldest are in every report already. */
     private static final int MAX_SESSIONS = 4096;
 
-    private final Map<SessionId, Room> drawn = new LinkedHashMap<>();
-    private final Map<ShardKey, Unreported> ended = new HashMap<>();
+    private final Map<SessionId, Reservation> drawn = new LinkedHashMap<>();
+    private final Map<ShardKey, UnreportedLoad> ended = new HashMap<>();
 
-    private static final class Room {
+    private static final class Reservation {
         final int epoch;
         final List<ShardKey> shards;
         final int positions;
         final long drawnMillis;
         boolean reported;
 
-        Room(Ticket ticket, String workerId, long drawnMillis) {
+        Reservation(Ticket ticket, String workerId, long drawnMillis) {
             this.epoch = ticket.epoch();
             this.shards =
                     ticket.stages().stream()
@@ -42,7 +42,7 @@ final class Reservations {
 
     void drawn(Ticket ticket, String workerId, long nowMillis) {
         released(ticket);
-        drawn.put(ticket.session(), new Room(ticket, workerId, nowMillis));
+        drawn.put(ticket.session(), new Reservation(ticket, workerId, nowMillis));
         if (drawn.size() > MAX_SESSIONS) {
             drawn.remove(drawn.keySet().iterator().next());
         }
@@ -50,21 +50,21 @@ final class Reservations {
 
     /** Whatever a newer route of the session has taken stays taken. */
     void released(Ticket ticket) {
-        Room room = drawn.get(ticket.session());
+        Reservation room = drawn.get(ticket.session());
         if (room == null || room.epoch > ticket.epoch()) {
             return;
         }
         drawn.remove(ticket.session());
         if (room.reported) {
-            Unreported less = new Unreported(-1, -room.positions);
-            room.shards.forEach(shard -> ended.merge(shard, less, Unreported::plus));
+            UnreportedLoad less = new UnreportedLoad(-1, -room.positions);
+            room.shards.forEach(shard -> ended.merge(shard, less, UnreportedLoad::plus));
         }
     }
 
     /** A report arrived. */
     void reported(long nowMillis) {
         ended.clear();
-        for (Room room : drawn.values()) {
+        for (Reservation room : drawn.values()) {
             room.reported |= nowMillis - room.drawnMillis >= SETTLE_MILLIS;
         }
     }
@@ -77,20 +77,20 @@ final class Reservations {
 
     /** KV positions that a session has in a shard already. */
     int held(SessionId session, ShardKey shard) {
-        Room room = drawn.get(session);
+        Reservation room = drawn.get(session);
         return room != null && room.shards.contains(shard) ? room.positions : 0;
     }
 
     /** By shard. */
-    Map<ShardKey, Unreported> unreported() {
+    Map<ShardKey, UnreportedLoad> unreported() {
         if (drawn.isEmpty() && ended.isEmpty()) {
             return Map.of();
         }
-        Map<ShardKey, Unreported> all = new HashMap<>(ended);
-        for (Room room : drawn.values()) {
+        Map<ShardKey, UnreportedLoad> all = new HashMap<>(ended);
+        for (Reservation room : drawn.values()) {
             if (!room.reported) {
-                Unreported more = new Unreported(1, room.positions);
-                room.shards.forEach(shard -> all.merge(shard, more, Unreported::plus));
+                UnreportedLoad more = new UnreportedLoad(1, room.positions);
+                room.shards.forEach(shard -> all.merge(shard, more, UnreportedLoad::plus));
             }
         }
         return all;

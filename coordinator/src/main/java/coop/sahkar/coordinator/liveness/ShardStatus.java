@@ -35,9 +35,9 @@ public record ShardStatus(
         int queuedRows,
         int decodeMicros,
         long rowsComputed,
-        Pace pace,
-        Mending mending,
-        Resting resting,
+        TokenTimings pace,
+        RepairStats mending,
+        PrefixCacheStats resting,
         Draft draft) {
 
     /** A shard where nothing was repaired, no chat rests, and no draft model is wanted. */
@@ -54,7 +54,7 @@ public record ShardStatus(
             int queuedRows,
             int decodeMicros,
             long rowsComputed,
-            Pace pace) {
+            TokenTimings pace) {
         this(
                 modelId,
                 span,
@@ -69,8 +69,8 @@ public record ShardStatus(
                 decodeMicros,
                 rowsComputed,
                 pace,
-                new Mending(0, 0, 0),
-                new Resting(0, 0, 0),
+                new RepairStats(0, 0, 0),
+                new PrefixCacheStats(0, 0, 0),
                 Draft.NONE);
     }
 
@@ -81,7 +81,7 @@ public record ShardStatus(
      * @param reopened sessions taken over to a newer route
      * @param rowsAgain rows computed that had been computed before
      */
-    public record Mending(long repairs, long reopened, long rowsAgain) {}
+    public record RepairStats(long repairs, long reopened, long rowsAgain) {}
 
     /**
      * Finished chats that are kept for their next turn, beside the sessions that run.
@@ -90,7 +90,7 @@ public record ShardStatus(
      * @param cells positions they hold, given up to whoever needs the room
      * @param rowsReused positions that next turns found here since the shard was loaded
      */
-    public record Resting(int sessions, int cells, long rowsReused) {}
+    public record PrefixCacheStats(int sessions, int cells, long rowsReused) {}
 
     /**
      * The small model that guesses what this head's model will say.
@@ -111,10 +111,10 @@ public record ShardStatus(
      * @param loneOutsideMicros what of that time no stage computed; a head's only
      * @param innerHopMicros in the stage, outside computing
      */
-    public record Pace(
+    public record TokenTimings(
             int loneDecodeMicros, int loneTokenMicros, int loneOutsideMicros, int innerHopMicros) {
         /** Nothing is known. */
-        public static final Pace UNKNOWN = new Pace(0, 0, 0, 0);
+        public static final TokenTimings UNKNOWN = new TokenTimings(0, 0, 0, 0);
     }
 
     /** How far a shard is. */

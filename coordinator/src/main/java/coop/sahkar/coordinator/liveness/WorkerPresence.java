@@ -22,20 +22,20 @@ import java.util.Map;
  */
 public record WorkerPresence(
         String workerId,
-        Standing standing,
+        State standing,
         long lastHeardMillis,
         List<ShardStatus> shards,
         long generation,
-        Map<ShardKey, Unreported> unreported,
+        Map<ShardKey, UnreportedLoad> unreported,
         Reach reach,
         String relayEndpoint,
         boolean severalStages,
         List<HeldShard> held,
         long diskBytes,
-        CardMemory cards) {
+        GpuMemory cards) {
 
     /** Whether a worker is here. */
-    public enum Standing {
+    public enum State {
         /** Its stream is open and it reports: sessions may go there. */
         HERE,
         /** Its stream broke a moment ago: no new sessions, but its place is kept. */
@@ -66,11 +66,11 @@ public record WorkerPresence(
     /** A worker without graphics cards. */
     public WorkerPresence(
             String workerId,
-            Standing standing,
+            State standing,
             long lastHeardMillis,
             List<ShardStatus> shards,
             long generation,
-            Map<ShardKey, Unreported> unreported,
+            Map<ShardKey, UnreportedLoad> unreported,
             Reach reach,
             String relayEndpoint,
             boolean severalStages,
@@ -88,17 +88,17 @@ public record WorkerPresence(
                 severalStages,
                 held,
                 diskBytes,
-                CardMemory.NONE);
+                GpuMemory.NONE);
     }
 
     /** A worker that can only be one stage of a route. */
     public WorkerPresence(
             String workerId,
-            Standing standing,
+            State standing,
             long lastHeardMillis,
             List<ShardStatus> shards,
             long generation,
-            Map<ShardKey, Unreported> unreported,
+            Map<ShardKey, UnreportedLoad> unreported,
             Reach reach,
             String relayEndpoint) {
         this(
@@ -118,11 +118,11 @@ public record WorkerPresence(
     /** The same, reached where it says. */
     public WorkerPresence(
             String workerId,
-            Standing standing,
+            State standing,
             long lastHeardMillis,
             List<ShardStatus> shards,
             long generation,
-            Map<ShardKey, Unreported> unreported) {
+            Map<ShardKey, UnreportedLoad> unreported) {
         this(workerId, standing, lastHeardMillis, shards, generation, unreported, Reach.DIRECT, "");
     }
 
@@ -133,8 +133,8 @@ public record WorkerPresence(
     }
 
     /** What its last report does not say yet of one shard's sessions. */
-    public Unreported unreported(ShardStatus shard) {
-        return unreported.getOrDefault(shard.key(), Unreported.NONE);
+    public UnreportedLoad unreported(ShardStatus shard) {
+        return unreported.getOrDefault(shard.key(), UnreportedLoad.NONE);
     }
 
     /** Sessions that run in a shard, those routed there a moment ago included. */
@@ -144,11 +144,11 @@ public record WorkerPresence(
 
     /** Whether what it is said to hold was heard from itself. */
     public boolean reports() {
-        return standing == Standing.HERE || standing == Standing.LEAVING;
+        return standing == State.HERE || standing == State.LEAVING;
     }
 
     /** Whether the placement counts on it. */
     public boolean keepsItsPlace() {
-        return standing != Standing.GONE && standing != Standing.LEAVING;
+        return standing != State.GONE && standing != State.LEAVING;
     }
 }

@@ -5,11 +5,11 @@ import coop.sahkar.coordinator.state.Command.ChangeAccount;
 import coop.sahkar.coordinator.state.Command.ChangePolicy;
 import coop.sahkar.coordinator.state.Command.RevokeKey;
 import coop.sahkar.coordinator.state.Command.Setting;
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
-import coop.sahkar.governance.AccountBook;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.ApiKey;
-import coop.sahkar.governance.DayUsage;
+import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.v1.AccessEntry;
@@ -135,7 +135,7 @@ final class AccountAdapter {
         return new RevokeKey(r.getKeyId(), r.getAtMillis());
     }
 
-    static AccessEntry write(Access access) {
+    static AccessEntry write(AccessPolicy access) {
         AccessEntry.Builder entry =
                 AccessEntry.newBuilder()
                         .setAnonymous(access.anonymous())
@@ -154,7 +154,7 @@ final class AccountAdapter {
         return entry.build();
     }
 
-    static Access read(AccessEntry entry) {
+    static AccessPolicy read(AccessEntry entry) {
         SortedMap<String, Tier> tiers = new TreeMap<>();
         for (TierEntry t : entry.getTiersList()) {
             tiers.put(
@@ -167,10 +167,10 @@ final class AccountAdapter {
                             t.getConcurrentSessions(),
                             t.getContextTokens()));
         }
-        return new Access(entry.getAnonymous(), entry.getMembersInvite(), tiers);
+        return new AccessPolicy(entry.getAnonymous(), entry.getMembersInvite(), tiers);
     }
 
-    static DayUsageEntry write(DayUsage usage) {
+    static DayUsageEntry write(DailyUsage usage) {
         DayUsageEntry.Builder entry = DayUsageEntry.newBuilder().setDay(usage.day());
         usage.tokens()
                 .forEach((account, tokens) ->
@@ -181,27 +181,28 @@ final class AccountAdapter {
         return entry.build();
     }
 
-    static DayUsage read(DayUsageEntry entry) {
+    static DailyUsage read(DayUsageEntry entry) {
         SortedMap<String, Long> tokens = new TreeMap<>();
         entry.getAccountsList().forEach(one -> tokens.put(one.getAccountId(), one.getTokens()));
-        return new DayUsage(entry.getDay(), tokens);
+        return new DailyUsage(entry.getDay(), tokens);
     }
 
-    static void write(AccountBook book, PoolSnapshot.Builder snapshot) {
+    static void write(AccountRegistry book, PoolSnapshot.Builder snapshot) {
         snapshot.setAccess(write(book.access())).setDayUsage(write(book.dayUsage()));
         book.accounts().values().forEach(a -> snapshot.addAccounts(write(a)));
         book.keys().values().forEach(k -> snapshot.addApiKeys(write(k)));
     }
 
     /** Older releases knew no accounts: such a pool serves everybody, as it did. */
-    static AccountBook read(PoolSnapshot snapshot) {
+    static AccountRegistry read(PoolSnapshot snapshot) {
         SortedMap<String, Account> accounts = new TreeMap<>();
         snapshot.getAccountsList().forEach(a -> accounts.put(a.getId(), read(a)));
         SortedMap<String, ApiKey> keys = new TreeMap<>();
         snapshot.getApiKeysList().stream()
                 .map(AccountAdapter::read)
                 .forEach(k -> keys.put(k.hash(), k));
-        Access access = snapshot.hasAccess() ? read(snapshot.getAccess()) : Access.DEFAULT;
-        return new AccountBook(access, accounts, keys, read(snapshot.getDayUsage()));
+        AccessPolicy access =
+                snapshot.hasAccess() ? read(snapshot.getAccess()) : AccessPolicy.DEFAULT;
+        return new AccountRegistry(access, accounts, keys, read(snapshot.getDayUsage()));
     }
 }

@@ -15,18 +15,18 @@ import coop.sahkar.coordinator.state.Command.EnrolNode;
 import coop.sahkar.coordinator.state.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.Command.ForgetWorker;
-import coop.sahkar.coordinator.state.Command.GiveNotice;
 import coop.sahkar.coordinator.state.Command.IssueToken;
-import coop.sahkar.coordinator.state.Command.NoteDayUsage;
 import coop.sahkar.coordinator.state.Command.OpenProposal;
 import coop.sahkar.coordinator.state.Command.PostUsage;
 import coop.sahkar.coordinator.state.Command.PublishModel;
 import coop.sahkar.coordinator.state.Command.PutAccount;
 import coop.sahkar.coordinator.state.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.Command.RecordDayUsage;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.Command.RevokeKey;
 import coop.sahkar.coordinator.state.Command.RevokeNode;
+import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.Command.SetAccess;
 import coop.sahkar.coordinator.state.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.Command.SetPolicy;
@@ -55,7 +55,7 @@ public final class CommandCodec {
             case ForgetWorker c -> entry.setForgetWorker(c.workerId());
             case PublishModel c -> entry.setPublishModel(EntryAdapter.write(c));
             case WithdrawModel c -> entry.setWithdrawModel(c.modelId());
-            case GiveNotice c -> entry.setGiveNotice(EntryAdapter.write(c));
+            case ScheduleWithdrawal c -> entry.setGiveNotice(EntryAdapter.write(c));
             case SetDraftModel c -> entry.setSetDraftModel(EntryAdapter.write(c));
             case AdoptPlacement c -> entry.setAdoptPlacement(EntryAdapter.write(c.placement()));
             case AddTicketKey c -> entry.setAddTicketKey(EntryAdapter.write(c.key()));
@@ -74,7 +74,7 @@ public final class CommandCodec {
             case Barrier _ -> entry.setBarrier(BarrierEntry.getDefaultInstance());
             case AddKey c -> entry.setAddApiKey(AccountAdapter.write(c.key()));
             case RevokeKey c -> entry.setRevokeApiKey(AccountAdapter.write(c));
-            case NoteDayUsage c -> entry.setNoteDayUsage(AccountAdapter.write(c.usage()));
+            case RecordDayUsage c -> entry.setNoteDayUsage(AccountAdapter.write(c.usage()));
             case SetAccess c -> entry.setSetAccess(AccountAdapter.write(c.access()));
             case PostUsage c -> entry.setPostUsage(LedgerAdapter.write(c.batch()));
             case AnnounceCoordinator c ->
@@ -133,7 +133,7 @@ public final class CommandCodec {
             case BARRIER -> new Barrier();
             case ADD_API_KEY -> new AddKey(AccountAdapter.read(entry.getAddApiKey()));
             case REVOKE_API_KEY -> AccountAdapter.read(entry.getRevokeApiKey());
-            case NOTE_DAY_USAGE -> new NoteDayUsage(AccountAdapter.read(entry.getNoteDayUsage()));
+            case NOTE_DAY_USAGE -> new RecordDayUsage(AccountAdapter.read(entry.getNoteDayUsage()));
             case SET_ACCESS -> new SetAccess(AccountAdapter.read(entry.getSetAccess()));
             case POST_USAGE -> new PostUsage(LedgerAdapter.read(entry.getPostUsage()));
             case ANNOUNCE_COORDINATOR ->

@@ -2,8 +2,8 @@ package coop.sahkar.coordinator.log;
 
 import com.google.protobuf.ByteString;
 import coop.sahkar.coordinator.state.AssignedShard;
-import coop.sahkar.coordinator.state.Command.GiveNotice;
 import coop.sahkar.coordinator.state.Command.PublishModel;
+import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.CoordinatorRecord;
 import coop.sahkar.coordinator.state.Encoded;
@@ -76,7 +76,7 @@ final class EntryAdapter {
                 p.getAtMillis());
     }
 
-    static NoticeEntry write(GiveNotice n) {
+    static NoticeEntry write(ScheduleWithdrawal n) {
         return NoticeEntry.newBuilder()
                 .setModelId(n.modelId())
                 .setAtMillis(n.atMillis())
@@ -84,8 +84,8 @@ final class EntryAdapter {
                 .build();
     }
 
-    static GiveNotice read(NoticeEntry n) {
-        return new GiveNotice(n.getModelId(), n.getAtMillis(), n.getGoneAtMillis());
+    static ScheduleWithdrawal read(NoticeEntry n) {
+        return new ScheduleWithdrawal(n.getModelId(), n.getAtMillis(), n.getGoneAtMillis());
     }
 
     static DraftModelEntry write(SetDraftModel s) {

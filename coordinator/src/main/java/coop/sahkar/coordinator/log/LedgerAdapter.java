@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.log;
 
-import coop.sahkar.governance.ledger.Account;
+import coop.sahkar.governance.ledger.CreditAccount;
 import coop.sahkar.governance.ledger.Earnings;
 import coop.sahkar.governance.ledger.Ledger;
 import coop.sahkar.governance.ledger.LedgerPolicy;
@@ -116,7 +116,7 @@ final class LedgerAdapter {
         return entry.build();
     }
 
-    private static LedgerAccountEntry write(String name, Account account) {
+    private static LedgerAccountEntry write(String name, CreditAccount account) {
         return LedgerAccountEntry.newBuilder()
                 .setName(name)
                 .setEarnedMicros(account.earnedMicros())
@@ -143,12 +143,12 @@ final class LedgerAdapter {
     }
 
     static Ledger read(LedgerEntry entry) {
-        SortedMap<String, Account> accounts = new TreeMap<>();
+        SortedMap<String, CreditAccount> accounts = new TreeMap<>();
         entry.getAccountsList().forEach(a -> accounts.put(a.getName(), read(a)));
-        SortedMap<String, Ledger.Counted> counted = new TreeMap<>();
+        SortedMap<String, Ledger.BatchId> counted = new TreeMap<>();
         for (CountedEntry last : entry.getCountedList()) {
             counted.put(
-                    last.getCoordinator(), new Ledger.Counted(last.getRun(), last.getSequence()));
+                    last.getCoordinator(), new Ledger.BatchId(last.getRun(), last.getSequence()));
         }
         List<Posting> kept = entry.getKeptList().stream().map(LedgerAdapter::read).toList();
         SortedMap<String, Earnings> earnings = new TreeMap<>();
@@ -164,8 +164,8 @@ final class LedgerAdapter {
         return new Ledger(entry.getAtMillis(), accounts, counted, kept, earnings);
     }
 
-    private static Account read(LedgerAccountEntry account) {
-        return new Account(
+    private static CreditAccount read(LedgerAccountEntry account) {
+        return new CreditAccount(
                 account.getEarnedMicros(),
                 account.getSpentMicros(),
                 account.getGivenMicros(),

@@ -2,11 +2,11 @@ package coop.sahkar.coordinator.log;
 
 import coop.sahkar.coordinator.state.Command.CastVote;
 import coop.sahkar.coordinator.state.Command.CloseProposal;
-import coop.sahkar.governance.vote.Assembly;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.governance.vote.Proposal.Outcome;
 import coop.sahkar.governance.vote.Proposal.Result;
+import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.governance.vote.VotingRules;
 import coop.sahkar.proto.v1.BallotEntry;
 import coop.sahkar.proto.v1.CountEntry;
@@ -140,17 +140,17 @@ final class VoteAdapter {
         return new CloseProposal(c.getProposalId(), c.getAtMillis());
     }
 
-    static void write(Assembly assembly, PoolSnapshot.Builder snapshot) {
+    static void write(ProposalRegistry assembly, PoolSnapshot.Builder snapshot) {
         snapshot.setVotingRules(write(assembly.rules()));
         assembly.proposals().values().forEach(p -> snapshot.addProposals(write(p)));
     }
 
-    static Assembly read(PoolSnapshot snapshot) {
+    static ProposalRegistry read(PoolSnapshot snapshot) {
         SortedMap<String, Proposal> proposals = new TreeMap<>();
         snapshot.getProposalsList().stream()
                 .map(VoteAdapter::read)
                 .forEach(p -> proposals.put(p.id(), p));
-        return new Assembly(
+        return new ProposalRegistry(
                 snapshot.hasVotingRules() ? read(snapshot.getVotingRules()) : VotingRules.DEFAULT,
                 proposals);
     }

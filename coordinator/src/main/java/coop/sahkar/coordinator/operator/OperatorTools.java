@@ -23,7 +23,8 @@ public interface OperatorTools {
                 }
 
                 @Override
-                public Published publish(String model, News news) throws IOException {
+                public PublishedModel publish(String model, ProgressListener news)
+                        throws IOException {
                     throw new IOException(
                             "This coordinator publishes nothing by itself; 'sahkar publish' does.");
                 }
@@ -44,10 +45,11 @@ public interface OperatorTools {
      * @param model one of {@link #files}, or what a hub calls it
      * @throws IOException in a sentence, if it cannot be had or served
      */
-    Published publish(String model, News news) throws IOException, InterruptedException;
+    PublishedModel publish(String model, ProgressListener news)
+            throws IOException, InterruptedException;
 
     /** Hears how a publication gets on. May be called by several threads at once. */
-    interface News {
+    interface ProgressListener {
         /** Something that whoever asked should know. */
         void note(String sentence);
 
@@ -56,7 +58,7 @@ public interface OperatorTools {
     }
 
     /** A model that the pool knows, whose bytes workers can have from here until it is closed. */
-    interface Published extends AutoCloseable {
+    interface PublishedModel extends AutoCloseable {
         /** {@code name@digest}. */
         String modelId();
 

@@ -71,21 +71,22 @@ public final class PageFiles {
 
     private static final String NPM = "org.webjars.npm";
 
-    private static final List<Library> LIBRARIES =
+    private static final List<WebJarFile> LIBRARIES =
             List.of(
-                    new Library("preact.js", NPM, "preact", "dist/preact.min.umd.js"),
-                    new Library("hooks.js", NPM, "preact", "hooks/dist/hooks.umd.js"),
-                    new Library("marked.js", NPM, "marked", "lib/marked.umd.js"),
-                    new Library("purify.js", NPM, "dompurify", "dist/purify.min.js"),
-                    new Library("katex.js", NPM, "katex", "dist/katex.min.js"),
-                    new Library("highlight.js", "org.webjars", "highlightjs", "highlight.min.js"));
+                    new WebJarFile("preact.js", NPM, "preact", "dist/preact.min.umd.js"),
+                    new WebJarFile("hooks.js", NPM, "preact", "hooks/dist/hooks.umd.js"),
+                    new WebJarFile("marked.js", NPM, "marked", "lib/marked.umd.js"),
+                    new WebJarFile("purify.js", NPM, "dompurify", "dist/purify.min.js"),
+                    new WebJarFile("katex.js", NPM, "katex", "dist/katex.min.js"),
+                    new WebJarFile(
+                            "highlight.js", "org.webjars", "highlightjs", "highlight.min.js"));
 
     private final Map<String, PageFile> files;
     private final String digest;
     private final PageFile shell;
 
     /** A file of a WebJar, and what it is called here. */
-    private record Library(String name, String group, String jar, String path) {}
+    private record WebJarFile(String name, String group, String jar, String path) {}
 
     /**
      * A file to serve.
@@ -150,7 +151,7 @@ public final class PageFiles {
         return new PageFile(type, HttpData.wrap(plain), HttpData.wrap(gzipped(plain)));
     }
 
-    private static byte[] bytes(Library library) {
+    private static byte[] bytes(WebJarFile library) {
         Properties jar = new Properties();
         String described =
                 "/META-INF/maven/%s/%s/pom.properties".formatted(library.group(), library.jar());

@@ -10,10 +10,10 @@ import java.util.List;
  * @param spans their spans; they follow each other and cover the model
  * @param kvCells positions each KV cache holds
  */
-record Chain(List<Load> loads, List<Span> spans, int kvCells) {
+record Chain(List<WorkerAllocation> loads, List<Span> spans, int kvCells) {
 
     /** Nanoseconds the slowest stage needs for a token. */
-    long slowestNanos(Holding model) {
+    long slowestNanos(ModelAllocation model) {
         long slowest = 0;
         for (int i = 0; i < loads.size(); i++) {
             long own = model.costs().nanos(spans.get(i), loads.get(i));
@@ -22,7 +22,7 @@ record Chain(List<Load> loads, List<Span> spans, int kvCells) {
         return slowest;
     }
 
-    void take(Holding model) {
+    void take(ModelAllocation model) {
         for (int i = 0; i < loads.size(); i++) {
             model.give(loads.get(i), spans.get(i), kvCells);
         }

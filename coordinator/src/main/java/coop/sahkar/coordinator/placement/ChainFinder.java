@@ -25,8 +25,8 @@ final class ChainFinder {
     /** The share of the pool's speed that must be of use to an even cut. */
     private static final double USEFUL = 0.85;
 
-    private final Holding holding;
-    private final List<Load> loads;
+    private final ModelAllocation holding;
+    private final List<WorkerAllocation> loads;
     private final Cuts cuts;
     private final int kvCells;
 
@@ -36,14 +36,14 @@ final class ChainFinder {
     /**
      * @param loads the workers to choose from, the roomiest first
      */
-    ChainFinder(Holding holding, List<Load> loads, int kvCells) {
+    ChainFinder(ModelAllocation holding, List<WorkerAllocation> loads, int kvCells) {
         this.holding = holding;
         this.loads = loads;
         this.cuts = holding.model().cuts();
         this.kvCells = kvCells;
         this.speeds = new double[loads.size() + 1];
         for (int i = 0; i < loads.size(); i++) {
-            Load load = loads.get(i);
+            WorkerAllocation load = loads.get(i);
             speeds[i + 1] = speeds[i] + (load.canLoad(holding.model()) ? load.bytesPerSecond() : 0);
         }
     }
@@ -64,8 +64,8 @@ final class ChainFinder {
         for (int stages = leastStages; stages <= most; stages++) {
             Chain best = null;
             long bestNanos = Long.MAX_VALUE;
-            for (List<Load> order : orders(stages)) {
-                Chain chain = new Cutter(holding, order, kvCells).cut();
+            for (List<WorkerAllocation> order : orders(stages)) {
+                Chain chain = new LayerSplitter(holding, order, kvCells).cut();
                 long nanos = chain == null ? Long.MAX_VALUE : chain.slowestNanos(holding);
                 if (chain != null && nanos < bestNanos) {
                     best = chain;
@@ -79,19 +79,19 @@ final class ChainFinder {
         return Optional.empty();
     }
 
-    private Set<List<Load>> orders(int stages) {
-        Comparator<Load> byId = Comparator.comparing(Load::id);
-        Comparator<Load> fastFirst = Comparator.comparingLong(l -> -l.bytesPerSecond());
-        Comparator<Load> roomyFirst = Comparator.comparingLong(l -> -l.freeBytes());
-        Set<List<Load>> orders = new LinkedHashSet<>();
-        for (Comparator<Load> choice :
+    private Set<List<WorkerAllocation>> orders(int stages) {
+        Comparator<WorkerAllocation> byId = Comparator.comparing(WorkerAllocation::id);
+        Comparator<WorkerAllocation> fastFirst = Comparator.comparingLong(l -> -l.bytesPerSecond());
+        Comparator<WorkerAllocation> roomyFirst = Comparator.comparingLong(l -> -l.freeBytes());
+        Set<List<WorkerAllocation>> orders = new LinkedHashSet<>();
+        for (Comparator<WorkerAllocation> choice :
                 List.of(fastFirst.thenComparing(roomyFirst), roomyFirst.thenComparing(fastFirst))) {
-            List<Load> chosen =
+            List<WorkerAllocation> chosen =
                     loads.stream().sorted(choice.thenComparing(byId)).limit(stages).toList();
             orders.add(chosen.stream().sorted(byId).toList());
             orders.add(chosen);
             orders.add(chosen.reversed());
-            List<Load> roomyEnds = new ArrayList<>(chosen.subList(1, stages));
+            List<WorkerAllocation> roomyEnds = new ArrayList<>(chosen.subList(1, stages));
             roomyEnds.add(chosen.getFirst());
             orders.add(List.copyOf(roomyEnds));
         }
@@ -143,7 +143,7 @@ final class ChainFinder {
     /** Spans of about equal time. */
     private List<Span> evenCut(int stages) {
         List<Span> spans = new ArrayList<>();
-        Load typical = loads.getFirst();
+        WorkerAllocation typical = loads.getFirst();
         long left = holding.costs().nanos(new Span(0, cuts.blockCount()), typical);
         int unit = 0;
         for (int stage = 0; stage < stages; stage++) {
@@ -161,7 +161,7 @@ final class ChainFinder {
         return spans;
     }
 
-    private boolean nearer(int unit, int end, long share, Load typical) {
+    private boolean nearer(int unit, int end, long share, WorkerAllocation typical) {
         long now = holding.costs().nanos(cuts.span(unit, end), typical);
         long then = holding.costs().nanos(cuts.span(unit, end + 1), typical);
         return Math.abs(then - share) < Math.abs(now - share);
@@ -169,17 +169,17 @@ final class ChainFinder {
 
     /** A worker for each span, the smallest that holds it: the roomy ones are kept for more. */
     private @Nullable Chain chosen(List<Span> spans) {
-        Load[] chosen = new Load[spans.size()];
+        WorkerAllocation[] chosen = new WorkerAllocation[spans.size()];
         List<Integer> heaviest = new ArrayList<>();
         for (int i = 0; i < spans.size(); i++) {
             heaviest.add(i);
         }
         heaviest.sort(Comparator.comparingLong(i -> -holding.costs().bytes(spans.get(i), kvCells)));
-        Set<Load> used = new LinkedHashSet<>();
+        Set<WorkerAllocation> used = new LinkedHashSet<>();
         for (int i : heaviest) {
             int roomy = roomyFor(holding.costs().bytes(spans.get(i), kvCells));
             for (int l = roomy - 1; l >= 0 && chosen[i] == null; l--) {
-                Load load = loads.get(l);
+                WorkerAllocation load = loads.get(l);
                 if (!used.contains(load) && holding.canGive(load, spans.get(i), kvCells)) {
                     chosen[i] = load;
                     used.add(load);

@@ -22,11 +22,11 @@ final class Handover {
     /** Any number of workers, so that it is a chain. */
     private static final int CHAIN = Integer.MAX_VALUE - 1;
 
-    private final Holding model;
-    private final List<Shard> before;
-    private final List<Shard> target;
-    private final List<Shard> leaving = new ArrayList<>();
-    private final List<Shard> serving = new ArrayList<>();
+    private final ModelAllocation model;
+    private final List<PlannedShard> before;
+    private final List<PlannedShard> target;
+    private final List<PlannedShard> leaving = new ArrayList<>();
+    private final List<PlannedShard> serving = new ArrayList<>();
 
     /** Whether what serves now is a chain. */
     private final boolean whole;
@@ -38,7 +38,7 @@ final class Handover {
     private int mostIndispensable = CHAIN;
 
     /** Of a model that has the shards it is to have in the end. */
-    Handover(Holding model) {
+    Handover(ModelAllocation model) {
         this.model = model;
         // Of two that could both go, the one that is about to leave goes.
         this.before = new ArrayList<>(model.leaving());
@@ -46,7 +46,7 @@ final class Handover {
         this.target = List.copyOf(model.shards());
         // Nothing is given up on the word of those who are only taken to serve, if it need not be.
         this.whole = sorted(true) || sorted(false);
-        List<Shard> all = new ArrayList<>(serving);
+        List<PlannedShard> all = new ArrayList<>(serving);
         all.addAll(leaving);
         this.wholeWithoutLeavers = whole && chain(withoutLeavers(all));
         if (whole && !leaving.isEmpty()) {
@@ -63,18 +63,18 @@ final class Handover {
     private boolean sorted(boolean heardOnly) {
         leaving.clear();
         serving.clear();
-        for (Shard shard : before) {
+        for (PlannedShard shard : before) {
             if (shard.serving() && (shard.load().heard() || !heardOnly)) {
                 (stays(shard) ? serving : leaving).add(shard);
             }
         }
-        List<Shard> all = new ArrayList<>(serving);
+        List<PlannedShard> all = new ArrayList<>(serving);
         all.addAll(leaving);
         return chain(all);
     }
 
-    private static boolean stays(Shard shard) {
-        for (Shard held : shard.load().shards()) {
+    private static boolean stays(PlannedShard shard) {
+        for (PlannedShard held : shard.load().shards()) {
             if (held.model() == shard.model() && held.same(shard)) {
                 return true;
             }
@@ -84,11 +84,11 @@ final class Handover {
 
     /** Whether the target is reached when every shard that is given comes to serve. */
     boolean completes() {
-        List<Shard> needed = needed(leaving, serving);
+        List<PlannedShard> needed = needed(leaving, serving);
         while (!needed.isEmpty()) {
-            List<Shard> reached = new ArrayList<>(beside(needed));
+            List<PlannedShard> reached = new ArrayList<>(beside(needed));
             reached.removeAll(needed);
-            List<Shard> still = needed(needed, reached);
+            List<PlannedShard> still = needed(needed, reached);
             if (still.size() == needed.size()) {
                 return false;
             }
@@ -99,10 +99,10 @@ final class Handover {
 
     /** Gives the model what it can have now: the target as far as it fits beside what stays. */
     void stage() {
-        List<Shard> needed = needed(leaving, serving);
+        List<PlannedShard> needed = needed(leaving, serving);
         if (!whole) {
-            List<Shard> kept = new ArrayList<>();
-            for (Shard shard : needed) {
+            List<PlannedShard> kept = new ArrayList<>();
+            for (PlannedShard shard : needed) {
                 if (hasRoom(shard, kept) || !(model.keeps(shard) || renewed(shard))) {
                     kept.add(shard);
                 }
@@ -110,30 +110,30 @@ final class Handover {
             needed = kept;
         }
         if (!needed.isEmpty()) {
-            List<Shard> now = beside(needed);
+            List<PlannedShard> now = beside(needed);
             model.clear();
             now.forEach(model::put);
         }
     }
 
     /** Whether there is room for a shard beside what its worker is given, and what stays. */
-    private static boolean hasRoom(Shard stays, List<Shard> others) {
+    private static boolean hasRoom(PlannedShard stays, List<PlannedShard> others) {
         long free = stays.load().freeBytes();
-        for (Shard other : others) {
+        for (PlannedShard other : others) {
             free -= other.load() == stays.load() ? other.bytes() : 0;
         }
         return free >= stays.bytes();
     }
 
     /** Whether its worker is given its blocks again. */
-    private static boolean renewed(Shard shard) {
+    private static boolean renewed(PlannedShard shard) {
         return shard.load().shards().stream()
                 .anyMatch(given -> given.model() == shard.model() && within(shard, List.of(given)));
     }
 
-    private List<Shard> beside(List<Shard> needed) {
-        List<Shard> now = new ArrayList<>(needed);
-        for (Shard shard : target) {
+    private List<PlannedShard> beside(List<PlannedShard> needed) {
+        List<PlannedShard> now = new ArrayList<>(needed);
+        for (PlannedShard shard : target) {
             if (before.stream().anyMatch(shard::same) || fits(shard, needed)) {
                 now.add(shard);
             }
@@ -141,9 +141,9 @@ final class Handover {
         return now;
     }
 
-    private static boolean fits(Shard shard, List<Shard> needed) {
+    private static boolean fits(PlannedShard shard, List<PlannedShard> needed) {
         long free = shard.load().freeBytes();
-        for (Shard stays : needed) {
+        for (PlannedShard stays : needed) {
             if (stays.load() == shard.load()) {
                 free -= stays.bytes();
                 if (stays.span().equals(shard.span())) {
@@ -158,11 +158,11 @@ final class Handover {
      * Those of {@code some} without which no chain would serve beside {@code others}, or one that
      * depends on too many workers; of a model that is not whole, those with a block of their own.
      */
-    private List<Shard> needed(List<Shard> some, List<Shard> others) {
-        List<Shard> kept = new ArrayList<>(some);
-        for (Shard shard : some) {
+    private List<PlannedShard> needed(List<PlannedShard> some, List<PlannedShard> others) {
+        List<PlannedShard> kept = new ArrayList<>(some);
+        for (PlannedShard shard : some) {
             kept.remove(shard);
-            List<Shard> left = new ArrayList<>(others);
+            List<PlannedShard> left = new ArrayList<>(others);
             left.addAll(kept);
             if (!(whole ? spared(shard, left) : within(shard, left))) {
                 kept.add(shard);
@@ -172,19 +172,19 @@ final class Handover {
     }
 
     /** Whether a chain is left, and one as good; nobody gives up anything for one that leaves. */
-    private boolean spared(Shard shard, List<Shard> left) {
+    private boolean spared(PlannedShard shard, List<PlannedShard> left) {
         boolean leaves = model.leaving().contains(shard);
         return Redundancy.indispensable(model.blocks(), left) <= mostIndispensable
                 && chain(left)
                 && (leaves || !wholeWithoutLeavers || chain(withoutLeavers(left)));
     }
 
-    private List<Shard> withoutLeavers(List<Shard> shards) {
+    private List<PlannedShard> withoutLeavers(List<PlannedShard> shards) {
         return shards.stream().filter(shard -> !model.leaving().contains(shard)).toList();
     }
 
     /** Whether every block of a shard is in one of the others. */
-    private static boolean within(Shard shard, List<Shard> others) {
+    private static boolean within(PlannedShard shard, List<PlannedShard> others) {
         for (int block = shard.span().first(); block < shard.span().end(); block++) {
             int one = block;
             if (others.stream().noneMatch(o -> o.span().first() <= one && one < o.span().end())) {
@@ -194,10 +194,10 @@ final class Handover {
         return true;
     }
 
-    private boolean chain(List<Shard> shards) {
+    private boolean chain(List<PlannedShard> shards) {
         Set<Span> spans = new LinkedHashSet<>();
-        Set<Load> workers = new LinkedHashSet<>();
-        for (Shard shard : shards) {
+        Set<WorkerAllocation> workers = new LinkedHashSet<>();
+        for (PlannedShard shard : shards) {
             spans.add(shard.span());
             workers.add(shard.load());
         }
@@ -213,9 +213,9 @@ final class Handover {
     /**
      * One that can't be, such as a newcomer of an older release, takes no route from the others.
      */
-    private boolean chainOfThoseWhoAreSeveralStages(List<Shard> shards) {
+    private boolean chainOfThoseWhoAreSeveralStages(List<PlannedShard> shards) {
         Set<Span> spans = new LinkedHashSet<>();
-        for (Shard shard : shards) {
+        for (PlannedShard shard : shards) {
             if (shard.load().severalStages()) {
                 spans.add(shard.span());
             }
@@ -224,8 +224,8 @@ final class Handover {
     }
 
     /** Whether every span of a chain has a worker to itself. */
-    private static boolean manned(List<Span> chain, List<Shard> shards) {
-        Map<Load, Span> seats = new LinkedHashMap<>();
+    private static boolean manned(List<Span> chain, List<PlannedShard> shards) {
+        Map<WorkerAllocation, Span> seats = new LinkedHashMap<>();
         for (Span span : chain) {
             if (!seated(span, shards, seats, new LinkedHashSet<>())) {
                 return false;
@@ -236,9 +236,12 @@ final class Handover {
 
     /** Finds a worker for a span, if need be one that can be spared elsewhere. */
     private static boolean seated(
-            Span span, List<Shard> shards, Map<Load, Span> seats, Set<Load> tried) {
-        for (Shard shard : shards) {
-            Load load = shard.load();
+            Span span,
+            List<PlannedShard> shards,
+            Map<WorkerAllocation, Span> seats,
+            Set<WorkerAllocation> tried) {
+        for (PlannedShard shard : shards) {
+            WorkerAllocation load = shard.load();
             if (shard.span().equals(span) && tried.add(load)) {
                 Span other = seats.get(load);
                 if (other == null || seated(other, shards, seats, tried)) {

@@ -40,8 +40,8 @@ final class Layout {
      */
     private static final double ONLY_HEAD_PRICE = 2;
 
-    private final List<Holding> models;
-    private final List<Load> loads;
+    private final List<ModelAllocation> models;
+    private final List<WorkerAllocation> loads;
     private final long[] memory;
     private final int[] kvCells;
     private final double fetchPrice;
@@ -62,8 +62,8 @@ final class Layout {
      *     fetched once
      */
     Layout(
-            List<Holding> models,
-            List<Load> loads,
+            List<ModelAllocation> models,
+            List<WorkerAllocation> loads,
             long[] memory,
             int[] kvCells,
             double fetchPrice) {
@@ -76,7 +76,7 @@ final class Layout {
         this.firsts = new int[loads.size()][models.size()];
         this.ends = new int[loads.size()][models.size()];
         long bytes = 0;
-        for (Holding model : models) {
+        for (ModelAllocation model : models) {
             bytes += model.costs().weightBytes(new Span(0, model.blocks()));
         }
         this.allBytes = bytes;
@@ -179,7 +179,7 @@ final class Layout {
         for (int m = 0; m < grids.length; m++) {
             if (firsts[load][m] >= 0) {
                 Span span = span(load, m);
-                Holding model = models.get(m);
+                ModelAllocation model = models.get(m);
                 boolean stands = stands(load, m, span);
                 free -= model.costs().bytes(span, kvCells[m]);
                 boolean takes = loads.get(load).takes(model, span) && model.obtainable(span);
@@ -192,7 +192,7 @@ final class Layout {
     }
 
     private boolean stands(int load, int m, Span span) {
-        Shard own = loads.get(load).of(models.get(m));
+        PlannedShard own = loads.get(load).of(models.get(m));
         return own != null && own.span().equals(span) && own.kvCells() == kvCells[m];
     }
 
@@ -284,9 +284,9 @@ final class Layout {
     /** No layout scores more: every worker does nothing but compute what is asked for. */
     double bound() {
         double perSecond = 0;
-        for (Load load : loads) {
+        for (WorkerAllocation load : loads) {
             double nanos = 0;
-            for (Holding model : models) {
+            for (ModelAllocation model : models) {
                 Span whole = new Span(0, model.blocks());
                 nanos += (double) model.model().demand() * model.costs().nanos(whole, load);
             }
@@ -298,12 +298,12 @@ final class Layout {
 
     private double mostSafety() {
         double most = 0;
-        for (Holding model : models) {
+        for (ModelAllocation model : models) {
             PlanModel asked = model.model();
             long once = model.costs().weightBytes(new Span(0, model.blocks()));
             long room = 0;
             int able = 0;
-            for (Load load : loads) {
+            for (WorkerAllocation load : loads) {
                 if (load.canLoad(asked)) {
                     able++;
                     room += Math.min(memory[load.index()], once);
@@ -412,7 +412,7 @@ final class Layout {
                 rates[firsts[load][m]][ends[load][m]] += 1e9 * time[load][m] / nanos(load, m);
             }
         }
-        return Flow.most(rates) / models.get(m).model().demand();
+        return MaxFlow.most(rates) / models.get(m).model().demand();
     }
 
     /** Gives more of each worker's time to models that fare badly; whether anybody has a choice. */

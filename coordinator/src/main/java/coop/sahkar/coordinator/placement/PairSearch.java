@@ -14,14 +14,14 @@ final class PairSearch {
     /** Choices of one worker; with more, pairs of them would be too many. */
     private static final int MOST_CHOICES = 64;
 
-    private final List<Holding> models;
-    private final List<Load> loads;
+    private final List<ModelAllocation> models;
+    private final List<WorkerAllocation> loads;
     private int budget;
 
     /**
      * @param budget layouts to look at, at most
      */
-    PairSearch(List<Holding> models, List<Load> loads, int budget) {
+    PairSearch(List<ModelAllocation> models, List<WorkerAllocation> loads, int budget) {
         this.budget = budget;
         this.models = models;
         this.loads = loads;
@@ -31,7 +31,7 @@ final class PairSearch {
         Layout finest = layout.copy();
         for (int m = 0; m < models.size(); m++) {
             PlanModel model = models.get(m).model();
-            if (model.minStages() > 1 || !finest.recut(m, Grids.places(model.cuts()))) {
+            if (model.minStages() > 1 || !finest.recut(m, SplitGrids.places(model.cuts()))) {
                 return;
             }
         }

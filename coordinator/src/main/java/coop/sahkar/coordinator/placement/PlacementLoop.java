@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.liveness.Attendance;
-import coop.sahkar.coordinator.liveness.SourceWatch;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.SourceMonitor;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.LogUnavailableException;
@@ -21,24 +21,24 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Shows the pool to {@link PlacementDecision} and proposes what it says. One thread owns it. */
+/** Shows the pool to {@link PlacementController} and proposes what it says. One thread owns it. */
 public final class PlacementLoop implements AutoCloseable {
     private static final int LOOK_MILLIS = 100;
     private static final Logger LOG = LoggerFactory.getLogger(PlacementLoop.class);
 
     private final ReplicatedLog log;
-    private final Attendance attendance;
-    private final SourceWatch sources;
+    private final Liveness attendance;
+    private final SourceMonitor sources;
     private final ScheduledExecutorService thread;
 
-    private final PlacementDecision decision = new PlacementDecision();
+    private final PlacementController decision = new PlacementController();
     private boolean led;
     private volatile boolean frozen;
     private SortedSet<String> here = new TreeSet<>();
     private volatile SortedMap<String, String> shortfalls = new TreeMap<>();
     private volatile SortedMap<String, String> reasons = new TreeMap<>();
 
-    public PlacementLoop(ReplicatedLog log, Attendance attendance, SourceWatch sources, Time time) {
+    public PlacementLoop(ReplicatedLog log, Liveness attendance, SourceMonitor sources, Time time) {
         this.log = log;
         this.attendance = attendance;
         this.sources = sources;
@@ -78,8 +78,8 @@ public final class PlacementLoop implements AutoCloseable {
             PoolState state = log.state();
             SortedMap<String, WorkerPresence> presence = attendance.now();
             watchForLosses(presence);
-            PoolSight sight =
-                    new PoolSight(
+            PlacementSnapshot sight =
+                    new PlacementSnapshot(
                             state, presence, sources.unsourced(), leads, attendance.clockMillis());
             var proposals = decision.decide(sight);
             shortfalls = decision.shortfalls();
@@ -97,7 +97,7 @@ public final class PlacementLoop implements AutoCloseable {
     private void watchForLosses(SortedMap<String, WorkerPresence> presence) {
         SortedSet<String> now = new TreeSet<>();
         presence.forEach((id, worker) -> {
-            if (worker.standing() == Standing.HERE) {
+            if (worker.standing() == State.HERE) {
                 now.add(id);
             }
         });

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.placement;
 
-import coop.sahkar.coordinator.liveness.CardMemory;
+import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.proto.LlamaRelease;
@@ -34,7 +34,7 @@ public record PlanWorker(
         boolean severalStages,
         List<HeldShard> held,
         long diskBytes,
-        CardMemory cards) {
+        GpuMemory cards) {
     public PlanWorker {
         held = List.copyOf(held);
         serving = List.copyOf(serving);
@@ -61,7 +61,7 @@ public record PlanWorker(
                 false,
                 List.of(),
                 0,
-                CardMemory.NONE);
+                GpuMemory.NONE);
     }
 
     /** The same, serving nothing yet. */
@@ -90,7 +90,7 @@ public record PlanWorker(
     }
 
     /** The same, with these graphics cards. */
-    public PlanWorker on(CardMemory otherCards) {
+    public PlanWorker on(GpuMemory otherCards) {
         return with(serving, failed, severalStages, held, otherCards);
     }
 
@@ -99,7 +99,7 @@ public record PlanWorker(
             List<AssignedShard> nowFailed,
             boolean several,
             List<HeldShard> nowHeld,
-            CardMemory nowCards) {
+            GpuMemory nowCards) {
         return new PlanWorker(
                 id,
                 memoryBytes,

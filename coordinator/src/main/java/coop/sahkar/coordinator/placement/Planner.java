@@ -51,18 +51,18 @@ public final class Planner {
     /** How many further plans are looked at, in search of one that leads back. */
     private static final int MOST_AHEAD = 8;
 
-    private final PlanView view;
-    private final Roster roster;
-    private final Map<String, Holding> byId = new LinkedHashMap<>();
-    private final List<Holding> models = new ArrayList<>();
+    private final PlanInput view;
+    private final WorkerRoster roster;
+    private final Map<String, ModelAllocation> byId = new LinkedHashMap<>();
+    private final List<ModelAllocation> models = new ArrayList<>();
     private final SortedMap<String, String> shortfalls = new TreeMap<>();
 
-    private Planner(PlanView view) {
+    private Planner(PlanInput view) {
         this.view = view;
-        this.roster = new Roster(view.workers(), view.leaving());
-        view.models().forEach(model -> models.add(new Holding(model)));
+        this.roster = new WorkerRoster(view.workers(), view.leaving());
+        view.models().forEach(model -> models.add(new ModelAllocation(model)));
         models.stream()
-                .sorted(Comparator.comparing(Holding::id))
+                .sorted(Comparator.comparing(ModelAllocation::id))
                 .forEach(holding -> byId.put(holding.id(), holding));
     }
 
@@ -70,11 +70,11 @@ public final class Planner {
      * Makes a plan. One whose own successors would lead back to what is in force is not worth the
      * way, unless it holds more blocks: what is in force stays then.
      */
-    public static Plan plan(PlanView view) {
+    public static Plan plan(PlanInput view) {
         SortedMap<String, List<AssignedShard>> now = view.current().assignments();
         long held = blocks(now);
         Plan plan = made(view);
-        PlanView then = view;
+        PlanInput then = view;
         Plan next = plan;
         for (int i = 0; i < MOST_AHEAD && !next.assignments().equals(now); i++) {
             if (blocks(next.assignments()) > held) {
@@ -97,23 +97,23 @@ public final class Planner {
                 .sum();
     }
 
-    private static Plan made(PlanView view) {
-        Made made = sparing(view);
+    private static Plan made(PlanInput view) {
+        Attempt made = sparing(view);
         if (view.drafts()) {
-            Made alone = sparing(view.withoutDrafts());
+            Attempt alone = sparing(view.withoutDrafts());
             made = made.worseThan(alone) ? alone : made;
         }
         return made.plan();
     }
 
     /** A plan and who made it. */
-    private record Made(Planner planner, Plan plan) {
-        static Made of(PlanView view) {
+    private record Attempt(Planner planner, Plan plan) {
+        static Attempt of(PlanInput view) {
             Planner planner = new Planner(view);
-            return new Made(planner, planner.plan());
+            return new Attempt(planner, planner.plan());
         }
 
-        boolean worseThan(Made other) {
+        boolean worseThan(Attempt other) {
             int more = plan.shortfalls().size() - other.plan.shortfalls().size();
             return more > 0
                     || (more == 0 && planner.indispensable() > other.planner.indispensable());
@@ -123,11 +123,11 @@ public final class Planner {
     /**
      * Workers are not given again what they failed with lately, unless a model would go without.
      */
-    private static Made sparing(PlanView view) {
-        Made made = Made.of(view);
+    private static Attempt sparing(PlanInput view) {
+        Attempt made = Attempt.of(view);
         boolean failed = view.workers().stream().anyMatch(worker -> !worker.failed().isEmpty());
         if (failed && !made.plan().shortfalls().isEmpty()) {
-            Made again = Made.of(view.forgiving());
+            Attempt again = Attempt.of(view.forgiving());
             int shortfalls = made.plan().shortfalls().size();
             return again.plan().shortfalls().size() < shortfalls ? again : made;
         }
@@ -137,41 +137,43 @@ public final class Planner {
     /** Workers that models stand and fall with. */
     private int indispensable() {
         return models.stream()
-                .filter(Holding::covered)
+                .filter(ModelAllocation::covered)
                 .mapToInt(model -> Redundancy.indispensable(model.blocks(), model.shards()))
                 .sum();
     }
 
     private Plan plan() {
-        new Standing(view, roster, byId).keep();
-        Coverer coverer = new Coverer(view, roster.all());
+        new PlacementSeeder(view, roster, byId).keep();
+        CoveragePlanner coverer = new CoveragePlanner(view, roster.all());
         models.forEach(coverer::cover);
         for (int round = 0; round < MOST_ROUNDS; round++) {
-            List<Holding> covered = models.stream().filter(Holding::covered).toList();
+            List<ModelAllocation> covered =
+                    models.stream().filter(ModelAllocation::covered).toList();
             covered.forEach(coverer::improve);
-            new Replicas(covered, roster.all()).add();
+            new ReplicaPlanner(covered, roster.all()).add();
             if (!refine(round)) {
                 break;
             }
         }
-        List<Holding> uncovered = models.stream().filter(model -> !model.covered()).toList();
+        List<ModelAllocation> uncovered =
+                models.stream().filter(model -> !model.covered()).toList();
         models.stream()
-                .filter(Holding::covered)
-                .forEach(model -> Spares.add(model, roster.all(), view));
+                .filter(ModelAllocation::covered)
+                .forEach(model -> StandbyPlanner.add(model, roster.all(), view));
         models.forEach(Planner::handOver);
         roster.all().forEach(Planner::fit);
         return written(uncovered);
     }
 
     private boolean refine(int round) {
-        List<Holding> free =
+        List<ModelAllocation> free =
                 models.stream().filter(m -> m.covered() || m.shards().isEmpty()).toList();
-        return new Refinement(free, roster.all(), view.minKvPositions(), view.kvPositions())
+        return new PlanRefiner(free, roster.all(), view.minKvPositions(), view.kvPositions())
                 .refine(round == 0);
     }
 
     /** One that is about to leave waits only for what will come. */
-    private static void handOver(Holding model) {
+    private static void handOver(ModelAllocation model) {
         if (model.onlyGrew() && model.leaving().isEmpty()) {
             return; // nobody gives anything up
         }
@@ -184,11 +186,11 @@ public final class Planner {
     }
 
     /** What must stay a while can leave too little room for what is new: that waits. */
-    private static void fit(Load load) {
+    private static void fit(WorkerAllocation load) {
         if (load.freeBytes() >= 0) {
             return;
         }
-        for (Shard shard : List.copyOf(load.shards()).reversed()) {
+        for (PlannedShard shard : List.copyOf(load.shards()).reversed()) {
             boolean stood = shard.model().before().stream().anyMatch(shard::same);
             if (load.freeBytes() < 0 && !stood) {
                 shard.model().take(shard);
@@ -196,10 +198,11 @@ public final class Planner {
         }
     }
 
-    private Plan written(List<Holding> uncovered) {
+    private Plan written(List<ModelAllocation> uncovered) {
         SortedMap<String, List<AssignedShard>> assignments = assignments();
-        for (Holding model : uncovered) {
-            shortfalls.put(model.id(), Explanation.of(model, roster.all(), view.minKvPositions()));
+        for (ModelAllocation model : uncovered) {
+            shortfalls.put(
+                    model.id(), ShortfallMessages.of(model, roster.all(), view.minKvPositions()));
         }
         keepForThoseAway(assignments);
         return new Plan(assignments, shortfalls);
@@ -210,8 +213,9 @@ public final class Planner {
         SortedMap<String, List<AssignedShard>> assignments =
                 new TreeMap<>(view.current().assignments());
         assignments.keySet().removeIf(worker -> !roster.has(worker));
-        InStep<List<AssignedShard>> current = new InStep<>(view.current().assignments());
-        for (Load load : roster.all()) {
+        SortedMapCursor<List<AssignedShard>> current =
+                new SortedMapCursor<>(view.current().assignments());
+        for (WorkerAllocation load : roster.all()) {
             assign(assignments, load, current.of(load.id()));
         }
         roster.leaving().forEach(load -> assign(assignments, load, null));
@@ -220,7 +224,7 @@ public final class Planner {
 
     private static void assign(
             SortedMap<String, List<AssignedShard>> assignments,
-            Load load,
+            WorkerAllocation load,
             @Nullable List<AssignedShard> had) {
         List<AssignedShard> shards = load.assigned();
         if (shards.isEmpty()) {
@@ -240,7 +244,7 @@ public final class Planner {
                         return;
                     }
                     for (AssignedShard shard : shards) {
-                        Holding model = byId.get(shard.modelId());
+                        ModelAllocation model = byId.get(shard.modelId());
                         if (model != null && waitedFor(model, shard, roster.leaves(worker))) {
                             add(assignments, worker, shard);
                         }
@@ -251,7 +255,7 @@ public final class Planner {
     /**
      * Whether a part is kept for one that is away: it may turn out that nobody else can have it.
      */
-    private boolean waitedFor(Holding model, AssignedShard shard, boolean leaves) {
+    private boolean waitedFor(ModelAllocation model, AssignedShard shard, boolean leaves) {
         boolean unserved = !leaves && !model.servedNow(shard.span());
         return unserved || (!model.model().sourced() && shortfalls.containsKey(model.id()));
     }
@@ -262,7 +266,7 @@ public final class Planner {
             AssignedShard shard) {
         List<AssignedShard> more = new ArrayList<>(assignments.getOrDefault(worker, List.of()));
         more.add(shard);
-        more.sort(Load.SHARDS);
+        more.sort(WorkerAllocation.SHARDS);
         assignments.put(worker, more);
     }
 }

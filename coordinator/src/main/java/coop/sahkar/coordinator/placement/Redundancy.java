@@ -16,9 +16,9 @@ final class Redundancy {
     private Redundancy() {}
 
     /** Whether a chain is left when a worker has gone. */
-    static boolean outlives(Holding model, Load gone) {
+    static boolean outlives(ModelAllocation model, WorkerAllocation gone) {
         SortedSet<Span> left = new TreeSet<>(model.spans());
-        for (Shard own : gone.shards()) {
+        for (PlannedShard own : gone.shards()) {
             if (own.model() == model && model.holders(own.span()) == 1) {
                 left.remove(own.span());
             }
@@ -29,9 +29,9 @@ final class Redundancy {
     /**
      * Workers without whom these shards would be no chain; the largest number when they are none.
      */
-    static int indispensable(int blocks, Collection<Shard> shards) {
-        SortedMap<Span, @Nullable Load> onlyHolder = new TreeMap<>();
-        for (Shard shard : shards) {
+    static int indispensable(int blocks, Collection<PlannedShard> shards) {
+        SortedMap<Span, @Nullable WorkerAllocation> onlyHolder = new TreeMap<>();
+        for (PlannedShard shard : shards) {
             boolean alone =
                     !onlyHolder.containsKey(shard.span())
                             || onlyHolder.get(shard.span()) == shard.load();
@@ -42,7 +42,7 @@ final class Redundancy {
         }
         int count = 0;
         SortedSet<Integer> tried = new TreeSet<>();
-        for (Load gone : onlyHolder.values()) {
+        for (WorkerAllocation gone : onlyHolder.values()) {
             if (gone != null && tried.add(gone.index())) {
                 SortedSet<Span> left = new TreeSet<>(onlyHolder.keySet());
                 left.removeIf(span -> onlyHolder.get(span) == gone);

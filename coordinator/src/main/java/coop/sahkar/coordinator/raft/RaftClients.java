@@ -152,7 +152,7 @@ final class RaftClients implements AutoCloseable {
      */
     private RetryPolicy retryForAWhile() {
         RetryPolicy again = RetryPolicies.retryForeverWithSleep(RaftSettings.millis(RETRY_MILLIS));
-        TimeDuration most = RaftSettings.millis(time.stretch(Proposals.MOST_MILLIS));
+        TimeDuration most = RaftSettings.millis(time.stretch(CommandSubmitter.MOST_MILLIS));
         return RequestTypeDependentRetryPolicy.newBuilder()
                 .setRetryPolicy(TypeCase.WRITE, again)
                 .setTimeout(TypeCase.WRITE, most)

@@ -283,7 +283,7 @@ public final class RaftMembers {
         long end =
                 realTime.nanoTime()
                         + TimeUnit.MILLISECONDS.toNanos(realTime.stretch(CHANGE_MILLIS));
-        try (Nudges _ = new Nudges(nudge)) {
+        try (NoOpWriter _ = new NoOpWriter(nudge)) {
             while (!changed(wanted, end) && !are(next)) {
                 realTime.park(LOOK_MILLIS, TimeUnit.MILLISECONDS);
             }

@@ -56,13 +56,13 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private final RaftNode node;
     private final Path directory;
     private final RaftServer server;
-    private final PoolMachine machine;
+    private final PoolStateMachine machine;
     private final RaftClients clients;
-    private final Proposals proposals;
+    private final CommandSubmitter proposals;
     private final Supplier<CommandId> ids;
     private final CompletableFuture<LogBrokenException> failure = new CompletableFuture<>();
-    private final Barriers barriers = new Barriers(this::barrier);
-    private final Freshness freshness;
+    private final ReadBarriers barriers = new ReadBarriers(this::barrier);
+    private final StalenessTracker freshness;
     private final Time time;
     private final Time realTime;
     private volatile boolean closing;
@@ -70,7 +70,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
     private RatisLog(
             RaftNode node,
             RaftServer server,
-            PoolMachine machine,
+            PoolStateMachine machine,
             Path directory,
             RaftProperties properties,
             Parameters parameters,
@@ -79,13 +79,13 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         this.node = node;
         this.time = time;
         this.realTime = Time.system(time.timeoutFactor());
-        this.freshness = new Freshness(this::ask, time);
+        this.freshness = new StalenessTracker(this::ask, time);
         this.directory = directory;
         this.server = server;
         this.machine = machine;
         this.ids = ids;
         this.clients = new RaftClients(node, properties, parameters, time);
-        this.proposals = new Proposals(clients, machine, failure, this::leaderId, realTime);
+        this.proposals = new CommandSubmitter(clients, machine, failure, this::leaderId, realTime);
         machine.onMembers(this::meetMembers);
         meetMembers();
         var _ =
@@ -166,7 +166,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             Time time) {
         RaftProperties properties = RaftSettings.of(node, directory.toFile(), time);
         Parameters parameters = RaftTls.parameters(transport, time);
-        PoolMachine machine = new PoolMachine(first);
+        PoolStateMachine machine = new PoolStateMachine(first);
         RaftServer server = serve(node, directory.toFile(), properties, parameters, machine);
         RatisLog log =
                 new RatisLog(node, server, machine, directory, properties, parameters, ids, time);
@@ -247,13 +247,13 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
             File directory,
             RaftProperties properties,
             Parameters parameters,
-            PoolMachine machine) {
+            PoolStateMachine machine) {
         // Ratis ends the process when its port is taken or its log breaks; others live in it too.
         ExitUtils.disableSystemExit();
         refuseTakenPort(node);
         RaftServer server = null;
         try {
-            VoteFile.mend(directory.toPath(), node);
+            RaftMetaRepair.mend(directory.toPath(), node);
             server =
                     RaftServer.newBuilder()
                             .setServerId(node.peerId())
@@ -383,12 +383,12 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         RaftClientReply reply = proposals.send(new LoggedCommand(ids.get(), command));
         freshness.known(begunNanos);
         return Optional.ofNullable(
-                OutcomeCodec.read(PoolMachine.bytes(reply.getMessage().getContent())));
+                OutcomeCodec.read(PoolStateMachine.bytes(reply.getMessage().getContent())));
     }
 
     @Override
     public PoolState latest() {
-        barriers.pass(time.stretch(Proposals.MOST_MILLIS));
+        barriers.pass(time.stretch(CommandSubmitter.MOST_MILLIS));
         return state();
     }
 
@@ -396,7 +396,7 @@ public final class RatisLog implements ReplicatedLog, AutoCloseable {
         if (state().cluster().level() >= FeatureLevel.PARTS) {
             propose(new Command.Barrier());
         } else {
-            catchUp(Proposals.MOST_MILLIS);
+            catchUp(CommandSubmitter.MOST_MILLIS);
         }
     }
 

@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.relay;
 
-import coop.sahkar.coordinator.Secret;
+import coop.sahkar.coordinator.HmacSecret;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 
@@ -9,12 +9,12 @@ import java.security.MessageDigest;
  * The key lives as long as the process, so that a restart voids all of them.
  */
 public final class RelayTokens {
-    private final Secret secret;
+    private final HmacSecret secret;
 
     /**
      * @param secret of this process; the tokens of another prove nothing here
      */
-    public RelayTokens(Secret secret) {
+    public RelayTokens(HmacSecret secret) {
         this.secret = secret;
     }
 

@@ -11,7 +11,8 @@ import org.jspecify.annotations.Nullable;
 /** What the desk keeps of one worker. Collections and references are guarded by the desk. */
 final class RelayedWorker {
     final LongAdder bytes = new LongAdder();
-    final Meter meter = new Meter(TimeUnit.MILLISECONDS.toNanos(RelayLimits.BURST_MILLIS));
+    final BandwidthPacer meter =
+            new BandwidthPacer(TimeUnit.MILLISECONDS.toNanos(RelayLimits.BURST_MILLIS));
 
     /** Calls it has not taken yet. */
     final Map<Long, Tunnel> waiting = new HashMap<>();
@@ -20,10 +21,10 @@ final class RelayedWorker {
     final Set<Tunnel> tunnels = new LinkedHashSet<>();
 
     /** Where its calls are announced; null while it is not here. */
-    RelayDesk.@Nullable Line line;
+    RelayManager.@Nullable CallChannel line;
 
     /** Where this process reaches it; null until asked for. */
-    @Nullable RelayDoor door;
+    @Nullable LoopbackProxy door;
 
     boolean forgettable() {
         return line == null && tunnels.isEmpty();

@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Tunnel {
     /** What a tunnel needs of the desk it belongs to. */
-    interface Desk {
+    interface Context {
         long nanoTime();
 
         /** Counts bytes, and says how long to wait before the next, in nanoseconds. */
@@ -24,13 +24,13 @@ public final class Tunnel {
     }
 
     /** One direction. */
-    private static final class Lane {
+    private static final class Direction {
         final TunnelEnd from;
         final TunnelEnd to;
         boolean asked;
         boolean paced;
 
-        Lane(TunnelEnd from, TunnelEnd to) {
+        Direction(TunnelEnd from, TunnelEnd to) {
             this.from = from;
             this.to = to;
         }
@@ -45,16 +45,16 @@ public final class Tunnel {
 
     private final String workerId;
     private final TunnelEnd caller;
-    private final Desk desk;
+    private final Context desk;
 
     // Below: guarded by this.
     private @Nullable TunnelEnd worker;
-    private @Nullable Lane out;
-    private @Nullable Lane back;
+    private @Nullable Direction out;
+    private @Nullable Direction back;
     private boolean closed;
     private long lastNanos;
 
-    Tunnel(String workerId, TunnelEnd caller, Desk desk) {
+    Tunnel(String workerId, TunnelEnd caller, Context desk) {
         this.workerId = workerId;
         this.caller = caller;
         this.desk = desk;
@@ -72,8 +72,8 @@ public final class Tunnel {
             return false;
         }
         worker = end;
-        Lane there = new Lane(caller, end);
-        Lane here = new Lane(end, caller);
+        Direction there = new Direction(caller, end);
+        Direction here = new Direction(end, caller);
         out = there;
         back = here;
         there.goOn();
@@ -87,7 +87,7 @@ public final class Tunnel {
 
     /** A piece came from an end. */
     public synchronized void received(TunnelEnd from, ByteString data) {
-        Lane lane = lane(from);
+        Direction lane = lane(from);
         if (closed) {
             return;
         }
@@ -118,7 +118,7 @@ public final class Tunnel {
         return Problem.of(Problem.Kind.PROTOCOL, "One end of a relayed connection " + what + ".");
     }
 
-    private synchronized void unpaced(Lane lane) {
+    private synchronized void unpaced(Direction lane) {
         lane.paced = false;
         if (!closed) {
             lane.goOn();
@@ -127,13 +127,13 @@ public final class Tunnel {
 
     /** An end takes more again. */
     public synchronized void ready(TunnelEnd end) {
-        Lane lane = end.equals(caller) ? back : out;
+        Direction lane = end.equals(caller) ? back : out;
         if (!closed && lane != null) {
             lane.goOn();
         }
     }
 
-    private @Nullable Lane lane(TunnelEnd from) {
+    private @Nullable Direction lane(TunnelEnd from) {
         return from.equals(caller) ? out : back;
     }
 

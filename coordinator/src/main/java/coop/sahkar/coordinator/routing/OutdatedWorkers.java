@@ -1,6 +1,6 @@
 package coop.sahkar.coordinator.routing;
 
-import coop.sahkar.coordinator.liveness.Attendance;
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.proto.Problem;
 import java.util.Collections;
 import java.util.List;
@@ -14,7 +14,7 @@ record OutdatedWorkers(SortedSet<String> ids) {
     /**
      * @param extendedSampling whether the request needs it; if not, every worker qualifies
      */
-    static OutdatedWorkers of(Attendance attendance, String modelId, boolean extendedSampling) {
+    static OutdatedWorkers of(Liveness attendance, String modelId, boolean extendedSampling) {
         return new OutdatedWorkers(
                 extendedSampling
                         ? attendance.leases().withoutExtendedSampling(modelId)

@@ -32,10 +32,10 @@ public record Readiness(boolean ready, int holders, List<Span> missing, String e
             ModelRecord model,
             SortedMap<String, WorkerPresence> presence,
             String shortfall) {
-        List<StageOffer> offers = Offers.of(state, model, presence);
+        List<StageOffer> offers = StageOffers.of(state, model, presence);
         int blocks = model.manifest().blockCount();
-        RouteTerms anyRoom = RouteTerms.room(0).with(Offers.several(state, presence));
-        if (Router.route(blocks, offers, anyRoom, Distances.NONE).isPresent()) {
+        RouteCriteria anyRoom = RouteCriteria.room(0).with(StageOffers.several(state, presence));
+        if (Router.route(blocks, offers, anyRoom, LinkCosts.NONE).isPresent()) {
             return new Readiness(true, fewest(blocks, offers), List.of(), "");
         }
         List<Span> missing =
@@ -48,7 +48,7 @@ public record Readiness(boolean ready, int holders, List<Span> missing, String e
                                 .formatted(Coverage.inWords(missing), name, blocks);
         String why =
                 shortfall.isEmpty()
-                        ? Excuses.of(state, model, presence.values(), missing)
+                        ? NotReadyReasons.of(state, model, presence.values(), missing)
                         : shortfall;
         return new Readiness(false, 0, missing, (what + " " + why).strip());
     }

@@ -124,7 +124,7 @@ public final class RecentLosses {
     }
 
     /** Distances that count the losses in. */
-    Distances over(Distances measured, long nowMillis) {
+    LinkCosts over(LinkCosts measured, long nowMillis) {
         return (from, to) -> measured.micros(from, to) + micros(from, to, nowMillis);
     }
 }

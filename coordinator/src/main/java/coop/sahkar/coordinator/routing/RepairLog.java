@@ -14,7 +14,7 @@ import java.util.function.Predicate;
  * repair may be asked of one coordinator and seen to work by another; one that got its route and of
  * which no complaint came for {@link #QUIET_MILLIS} is taken for finished, one without for failed.
  */
-public final class RepairLog implements Repairs {
+public final class RepairLog implements RepairTracker {
     /** Repairs remembered one by one; older ones are only counted. */
     public static final int KEPT = 100;
 
@@ -22,7 +22,7 @@ public final class RepairLog implements Repairs {
     static final long QUIET_MILLIS = 15_000;
 
     /** How far a repair is. */
-    public enum Stage {
+    public enum Status {
         /** The session got a route, or one is looked for. */
         RUNNING,
         /** The session goes on. */
@@ -45,7 +45,7 @@ public final class RepairLog implements Repairs {
             String modelId,
             int epoch,
             List<String> lost,
-            Stage stage,
+            Status stage,
             String cause) {
         public Entry {
             lost = List.copyOf(lost);
@@ -78,7 +78,7 @@ public final class RepairLog implements Repairs {
         final long begunMillis;
         List<String> lost;
         long askedMillis;
-        Stage stage = Stage.RUNNING;
+        Status stage = Status.RUNNING;
         boolean routeless;
         String cause;
 
@@ -111,7 +111,7 @@ public final class RepairLog implements Repairs {
             SessionId session, String modelId, int epoch, List<String> lost, String cause) {
         long now = clockMillis.getAsLong();
         for (Repair earlier : newestFirst) {
-            if (!earlier.session.equals(session) || earlier.stage != Stage.RUNNING) {
+            if (!earlier.session.equals(session) || earlier.stage != Status.RUNNING) {
                 continue;
             }
             if (earlier.epoch == epoch) {
@@ -119,7 +119,7 @@ public final class RepairLog implements Repairs {
                 return;
             }
             if (earlier.epoch < epoch) {
-                close(earlier, quiet(earlier, now) ? outcome(earlier) : Stage.FAILED);
+                close(earlier, quiet(earlier, now) ? outcome(earlier) : Status.FAILED);
             }
         }
         newestFirst.addFirst(new Repair(session, modelId, epoch, lost, cause, now));
@@ -137,15 +137,15 @@ public final class RepairLog implements Repairs {
         repair.cause = bounded(cause);
     }
 
-    private static Stage outcome(Repair repair) {
-        return repair.routeless ? Stage.FAILED : Stage.FINISHED;
+    private static Status outcome(Repair repair) {
+        return repair.routeless ? Status.FAILED : Status.FINISHED;
     }
 
     @Override
     public synchronized void finished(SessionId session, int epoch) {
         for (Repair repair : newestFirst) {
             if (repair.session.equals(session) && repair.epoch <= epoch) {
-                close(repair, Stage.FINISHED);
+                close(repair, Status.FINISHED);
             }
         }
     }
@@ -153,7 +153,7 @@ public final class RepairLog implements Repairs {
     @Override
     public synchronized void noRoute(SessionId session, int epoch, String why) {
         for (Repair repair : newestFirst) {
-            boolean runs = repair.stage == Stage.RUNNING && repair.epoch == epoch;
+            boolean runs = repair.stage == Status.RUNNING && repair.epoch == epoch;
             if (runs && repair.session.equals(session)) {
                 repair.routeless = true;
                 repair.cause = bounded(why);
@@ -165,7 +165,7 @@ public final class RepairLog implements Repairs {
     public synchronized String waitsFor(SessionId session) {
         for (Repair repair : newestFirst) {
             if (repair.session.equals(session)) {
-                return repair.stage == Stage.RUNNING && repair.routeless ? repair.cause : "";
+                return repair.stage == Status.RUNNING && repair.routeless ? repair.cause : "";
             }
         }
         return "";
@@ -174,13 +174,13 @@ public final class RepairLog implements Repairs {
     @Override
     public synchronized void ended(SessionId session, boolean well) {
         Predicate<Repair> running =
-                repair -> repair.stage == Stage.RUNNING && repair.session.equals(session);
+                repair -> repair.stage == Status.RUNNING && repair.session.equals(session);
         if (well) {
             newestFirst.removeIf(running.and(repair -> repair.routeless));
         }
         newestFirst.stream()
                 .filter(running)
-                .forEach(repair -> close(repair, well ? Stage.FINISHED : Stage.FAILED));
+                .forEach(repair -> close(repair, well ? Status.FINISHED : Status.FAILED));
     }
 
     @Override
@@ -189,12 +189,12 @@ public final class RepairLog implements Repairs {
                 .anyMatch(repair -> repair.epoch > epoch && repair.session.equals(session));
     }
 
-    private void close(Repair repair, Stage stage) {
-        if (repair.stage != Stage.RUNNING) {
+    private void close(Repair repair, Status stage) {
+        if (repair.stage != Status.RUNNING) {
             return;
         }
         repair.stage = stage;
-        if (stage == Stage.FAILED) {
+        if (stage == Status.FAILED) {
             failed++;
         } else {
             finished++;
@@ -210,7 +210,7 @@ public final class RepairLog implements Repairs {
             if (quiet(repair, now)) {
                 close(repair, outcome(repair));
             }
-            running += repair.stage == Stage.RUNNING ? 1 : 0;
+            running += repair.stage == Status.RUNNING ? 1 : 0;
             last.add(
                     new Entry(
                             now - repair.begunMillis,

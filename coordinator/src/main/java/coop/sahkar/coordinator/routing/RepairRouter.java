@@ -32,8 +32,8 @@ final class RepairRouter {
             List<RouteStage> surviving,
             List<StageOffer> offers,
             boolean keepHead,
-            RouteTerms terms,
-            Distances distances) {
+            RouteCriteria terms,
+            LinkCosts distances) {
         List<StageOffer> kept = surviving.stream().map(RepairRouter::kept).toList();
         Set<String> keeping =
                 surviving.stream().map(RouteStage::workerId).collect(Collectors.toSet());
@@ -58,8 +58,8 @@ final class RepairRouter {
             int blockCount,
             List<StageOffer> kept,
             List<StageOffer> offers,
-            RouteTerms terms,
-            Distances distances) {
+            RouteCriteria terms,
+            LinkCosts distances) {
         List<StageOffer> all = new ArrayList<>(kept);
         offers.stream()
                 .filter(offer -> kept.stream().noneMatch(s -> s.span().overlaps(offer.span())))
@@ -72,8 +72,8 @@ final class RepairRouter {
             List<StageOffer> kept,
             List<StageOffer> offers,
             boolean headKept,
-            RouteTerms terms,
-            Distances distances) {
+            RouteCriteria terms,
+            LinkCosts distances) {
         List<StageOffer> all = new ArrayList<>(kept);
         offers.stream()
                 .filter(offer -> !(headKept && offer.span().isHead()))

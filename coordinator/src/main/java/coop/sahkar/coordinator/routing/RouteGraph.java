@@ -20,15 +20,15 @@ final class RouteGraph {
 
     private final int blockCount;
     private final List<StageNode> nodes;
-    private final Distances distances;
+    private final LinkCosts distances;
     private final int[][] next;
     private final long[][] nextMicros;
     private final int kept;
 
     /** A way from the head to a stage, that one included. */
-    record Way(long micros, StageNode node, @Nullable Way before, int length) {
+    record PartialRoute(long micros, StageNode node, @Nullable PartialRoute before, int length) {
         boolean uses(String workerId) {
-            for (Way way = this; way != null; way = way.before) {
+            for (PartialRoute way = this; way != null; way = way.before) {
                 if (way.node.offer().workerId().equals(workerId)) {
                     return true;
                 }
@@ -38,7 +38,7 @@ final class RouteGraph {
 
         List<StageOffer> stages() {
             List<StageOffer> stages = new ArrayList<>(length);
-            for (Way way = this; way != null; way = way.before) {
+            for (PartialRoute way = this; way != null; way = way.before) {
                 stages.add(way.node.offer());
             }
             return stages.reversed();
@@ -53,7 +53,7 @@ final class RouteGraph {
      * @param nodes by their first block, ascending
      * @param several whether a worker may be several stages
      */
-    RouteGraph(int blockCount, List<StageNode> nodes, Distances distances, boolean several) {
+    RouteGraph(int blockCount, List<StageNode> nodes, LinkCosts distances, boolean several) {
         this.blockCount = blockCount;
         this.nodes = nodes;
         this.distances = distances;
@@ -95,13 +95,14 @@ final class RouteGraph {
     }
 
     /** The best whole route that begins with this head. */
-    Optional<Way> bestFrom(StageNode head) {
-        List<List<Way>> ways = new ArrayList<>(Collections.nCopies(nodes.size(), List.of()));
-        ways.set(nodes.indexOf(head), List.of(new Way(head.micros(), head, null, 1)));
-        Way best = null;
+    Optional<PartialRoute> bestFrom(StageNode head) {
+        List<List<PartialRoute>> ways =
+                new ArrayList<>(Collections.nCopies(nodes.size(), List.of()));
+        ways.set(nodes.indexOf(head), List.of(new PartialRoute(head.micros(), head, null, 1)));
+        PartialRoute best = null;
         for (int i = 0; i < nodes.size(); i++) {
             boolean tail = nodes.get(i).offer().span().end() == blockCount;
-            for (Way way : ways.get(i)) {
+            for (PartialRoute way : ways.get(i)) {
                 if (tail) {
                     best = better(best, closed(way, head));
                 } else {
@@ -112,7 +113,7 @@ final class RouteGraph {
         return Optional.ofNullable(best);
     }
 
-    private void extend(List<List<Way>> ways, int from, Way way) {
+    private void extend(List<List<PartialRoute>> ways, int from, PartialRoute way) {
         if (way.length() == Limits.MAX_STAGES) {
             return;
         }
@@ -120,34 +121,34 @@ final class RouteGraph {
             int to = next[from][k];
             StageNode node = nodes.get(to);
             long micros = way.micros() + nextMicros[from][k];
-            List<Way> known = ways.get(to);
+            List<PartialRoute> known = ways.get(to);
             boolean helps = known.size() < kept || micros < known.getLast().micros();
             if (helps && (kept == 1 || !way.uses(node.offer().workerId()))) {
-                ways.set(to, with(known, new Way(micros, node, way, way.length() + 1)));
+                ways.set(to, with(known, new PartialRoute(micros, node, way, way.length() + 1)));
             }
         }
     }
 
-    private List<Way> with(List<Way> known, Way more) {
+    private List<PartialRoute> with(List<PartialRoute> known, PartialRoute more) {
         if (kept == 1) {
             return List.of(more);
         }
-        List<Way> all = new ArrayList<>(known);
+        List<PartialRoute> all = new ArrayList<>(known);
         all.add(more);
-        all.sort(Comparator.comparingLong(Way::micros));
+        all.sort(Comparator.comparingLong(PartialRoute::micros));
         return all.size() > kept ? all.subList(0, kept) : all;
     }
 
     /** With the way of the token from the tail back to the head. */
-    private Way closed(Way way, StageNode head) {
+    private PartialRoute closed(PartialRoute way, StageNode head) {
         if (way.length() == 1) {
             return way;
         }
         long back = distances.micros(way.node().offer(), head.offer());
-        return new Way(way.micros() + back, way.node(), way.before(), way.length());
+        return new PartialRoute(way.micros() + back, way.node(), way.before(), way.length());
     }
 
-    private static Way better(@Nullable Way one, Way other) {
+    private static PartialRoute better(@Nullable PartialRoute one, PartialRoute other) {
         return one == null || other.micros() < one.micros() ? other : one;
     }
 }

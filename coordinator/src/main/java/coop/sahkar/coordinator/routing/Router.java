@@ -46,7 +46,7 @@ public final class Router {
      */
     public static Optional<List<StageOffer>> route(
             int blockCount, List<StageOffer> offers, int positions) {
-        return route(blockCount, offers, RouteTerms.room(positions), Distances.NONE)
+        return route(blockCount, offers, RouteCriteria.room(positions), LinkCosts.NONE)
                 .map(Route::stages);
     }
 
@@ -56,7 +56,7 @@ public final class Router {
      * @return empty when there is none with room
      */
     public static Optional<Route> route(
-            int blockCount, List<StageOffer> offers, RouteTerms terms, Distances distances) {
+            int blockCount, List<StageOffer> offers, RouteCriteria terms, LinkCosts distances) {
         return best(blockCount, offers, terms, distances, false)
                 .or(() -> {
                     List<StageOffer> several =
@@ -70,8 +70,8 @@ public final class Router {
     private static Optional<Route> best(
             int blockCount,
             List<StageOffer> offers,
-            RouteTerms terms,
-            Distances distances,
+            RouteCriteria terms,
+            LinkCosts distances,
             boolean several) {
         List<StageNode> nodes = nodes(blockCount, offers, terms);
         RouteGraph graph = new RouteGraph(blockCount, nodes, distances, several);
@@ -82,20 +82,20 @@ public final class Router {
                 .map(graph::bestFrom)
                 .flatMap(Optional::stream)
                 .min(
-                        Comparator.comparingLong(RouteGraph.Way::micros)
-                                .thenComparing(RouteGraph.Way::names))
+                        Comparator.comparingLong(RouteGraph.PartialRoute::micros)
+                                .thenComparing(RouteGraph.PartialRoute::names))
                 .map(way -> new Route(way.stages(), way.micros()));
     }
 
     /** The offers that may be stages, cheapest of each span, by their first block. */
     private static List<StageNode> nodes(
-            int blockCount, List<StageOffer> offers, RouteTerms terms) {
+            int blockCount, List<StageOffer> offers, RouteCriteria terms) {
         SortedMap<Span, List<StageNode>> bySpan =
                 new TreeMap<>(Comparator.comparingInt(Span::first).thenComparingInt(Span::end));
         for (StageOffer offer : offers) {
             if (offer.hasRoom(terms.positions()) && offer.span().end() <= blockCount) {
                 bySpan.computeIfAbsent(offer.span(), _ -> new ArrayList<>())
-                        .add(new StageNode(offer, StagePrice.micros(offer, terms)));
+                        .add(new StageNode(offer, StageCost.micros(offer, terms)));
             }
         }
         return bySpan.values().stream()

@@ -12,17 +12,18 @@ final class ClusterRules {
 
     private ClusterRules() {}
 
-    static Step announce(PoolState state, CoordinatorRecord coordinator) {
+    static RuleResult announce(PoolState state, CoordinatorRecord coordinator) {
         boolean fits =
                 !coordinator.id().isEmpty()
                         && coordinator.id().length() <= Limits.MAX_WORKER_ID
                         && coordinator.gateway().length() <= Limits.MAX_ENDPOINT
                         && coordinator.ticketKeyId().length() <= Limits.MAX_WORKER_ID;
         if (!fits) {
-            return Step.refuse(state, Reason.INVALID, "a coordinator needs an id and an address");
+            return RuleResult.refuse(
+                    state, Reason.INVALID, "a coordinator needs an id and an address");
         }
         if (coordinator.knowsLevel() < state.cluster().level()) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "the pool is at feature level %s and coordinator %s knows %s: start a newer release"
@@ -34,36 +35,37 @@ final class ClusterRules {
         SortedMap<String, CoordinatorRecord> all = new TreeMap<>(state.cluster().coordinators());
         all.put(coordinator.id(), coordinator);
         if (all.size() > MAX_COORDINATORS) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "the pool knows %s coordinators already".formatted(MAX_COORDINATORS));
         }
-        return Step.to(StateChange.cluster(state, new Cluster(all, state.cluster().level())));
+        return RuleResult.to(StateChange.cluster(state, new Cluster(all, state.cluster().level())));
     }
 
-    static Step forget(PoolState state, String id) {
+    static RuleResult forget(PoolState state, String id) {
         SortedMap<String, CoordinatorRecord> all = new TreeMap<>(state.cluster().coordinators());
         if (all.remove(id) == null) {
-            return Step.refuse(state, Reason.NOT_FOUND, "no coordinator is called " + id);
+            return RuleResult.refuse(state, Reason.NOT_FOUND, "no coordinator is called " + id);
         }
-        return Step.to(StateChange.cluster(state, new Cluster(all, state.cluster().level())));
+        return RuleResult.to(StateChange.cluster(state, new Cluster(all, state.cluster().level())));
     }
 
-    static Step raise(PoolState state, int level) {
+    static RuleResult raise(PoolState state, int level) {
         Cluster cluster = state.cluster();
         if (level <= cluster.level()) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.STALE,
                     "the pool is at feature level %s already".formatted(cluster.level()));
         }
         if (level > cluster.knownByAll()) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "not every coordinator knows feature level %s".formatted(level));
         }
-        return Step.to(StateChange.cluster(state, new Cluster(cluster.coordinators(), level)));
+        return RuleResult.to(
+                StateChange.cluster(state, new Cluster(cluster.coordinators(), level)));
     }
 }

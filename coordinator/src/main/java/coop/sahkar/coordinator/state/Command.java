@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.state;
 
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
-import coop.sahkar.governance.DayUsage;
+import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.ledger.UsageBatch;
@@ -46,7 +46,8 @@ public sealed interface Command {
      * @param atMillis Unix time
      * @param goneAtMillis Unix time from which it takes no new requests; 0: it stays
      */
-    record GiveNotice(String modelId, long atMillis, long goneAtMillis) implements Command {}
+    record ScheduleWithdrawal(String modelId, long atMillis, long goneAtMillis)
+            implements Command {}
 
     /**
      * A small model guesses from now on what a large one will say.
@@ -133,8 +134,8 @@ public sealed interface Command {
          */
         public Account whole(Optional<Account> before) {
             Account account =
-                    before.orElseGet(
-                            () -> new Account(id, name, Role.MEMBER, Access.MEMBER, atMillis));
+                    before.orElseGet(() ->
+                            new Account(id, name, Role.MEMBER, AccessPolicy.MEMBER, atMillis));
             return new Account(
                     account.id(),
                     account.name(),
@@ -155,10 +156,10 @@ public sealed interface Command {
     record RevokeKey(String keyId, long atMillis) implements Command {}
 
     /** What accounts have used of their day so far. */
-    record NoteDayUsage(DayUsage usage) implements Command {}
+    record RecordDayUsage(DailyUsage usage) implements Command {}
 
     /** Other tiers take force. */
-    record SetAccess(Access access) implements Command {}
+    record SetAccess(AccessPolicy access) implements Command {}
 
     /**
      * Some settings of the policy change, and no others.

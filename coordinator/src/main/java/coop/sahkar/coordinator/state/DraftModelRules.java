@@ -17,7 +17,7 @@ final class DraftModelRules {
 
     private DraftModelRules() {}
 
-    static Step set(PoolState state, SetDraftModel set) {
+    static RuleResult set(PoolState state, SetDraftModel set) {
         ModelRecord model = state.models().get(set.modelId());
         if (model == null) {
             return unknown(state, set.modelId());
@@ -29,12 +29,12 @@ final class DraftModelRules {
             }
             Optional<String> wrong = problem(model.manifest(), draft.manifest());
             if (wrong.isPresent()) {
-                return Step.refuse(state, Reason.INVALID, wrong.get());
+                return RuleResult.refuse(state, Reason.INVALID, wrong.get());
             }
         }
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
         models.put(model.id(), model.draftedBy(set.draftModelId()));
-        return Step.to(StateChange.models(state, models));
+        return RuleResult.to(StateChange.models(state, models));
     }
 
     /** The same models, none of which has a draft model that is gone. */
@@ -46,8 +46,9 @@ final class DraftModelRules {
         return left;
     }
 
-    private static Step unknown(PoolState state, String modelId) {
-        return Step.refuse(state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
+    private static RuleResult unknown(PoolState state, String modelId) {
+        return RuleResult.refuse(
+                state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
     }
 
     private static Optional<String> problem(ModelManifest model, ModelManifest draft) {

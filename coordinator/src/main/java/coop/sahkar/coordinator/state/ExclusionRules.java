@@ -15,15 +15,15 @@ public final class ExclusionRules {
 
     private ExclusionRules() {}
 
-    static Step exclude(PoolState state, Exclusion exclusion) {
+    static RuleResult exclude(PoolState state, Exclusion exclusion) {
         String id = exclusion.workerId();
         if (!state.workers().containsKey(id)) {
-            return Step.refuse(state, Reason.NOT_FOUND, "no worker is called " + id);
+            return RuleResult.refuse(state, Reason.NOT_FOUND, "no worker is called " + id);
         }
         if (exclusion.reason().isBlank()
                 || exclusion.reason().length() > MAX_REASON
                 || !exclusion.reason().matches("\\P{Cntrl}*")) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "say in a line of at most %s characters why %s is excluded"
@@ -32,7 +32,7 @@ public final class ExclusionRules {
         SortedMap<String, Exclusion> excluded = new TreeMap<>(state.members().excluded());
         excluded.put(id, exclusion);
         if (excluded.size() > MAX_EXCLUDED) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "%s workers are excluded already; readmit some".formatted(MAX_EXCLUDED));
@@ -40,19 +40,19 @@ public final class ExclusionRules {
         return with(state, excluded, state.ledger().withhold(id, state.policy().ledger()));
     }
 
-    static Step readmit(PoolState state, String workerId) {
+    static RuleResult readmit(PoolState state, String workerId) {
         SortedMap<String, Exclusion> excluded = new TreeMap<>(state.members().excluded());
         if (excluded.remove(workerId) == null) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state, Reason.NOT_FOUND, "no worker called %s is excluded".formatted(workerId));
         }
         return with(state, excluded, state.ledger().giveBack(workerId, state.policy().ledger()));
     }
 
-    private static Step with(
+    private static RuleResult with(
             PoolState state, SortedMap<String, Exclusion> excluded, Ledger ledger) {
         Membership members = state.members();
-        return Step.to(
+        return RuleResult.to(
                 StateChange.members(
                         StateChange.ledger(state, ledger),
                         new Membership(

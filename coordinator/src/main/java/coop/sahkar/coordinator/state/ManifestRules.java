@@ -47,7 +47,7 @@ public final class ManifestRules {
                         "blocks beyond the last, which only predict");
             }
             return Optional.empty();
-        } catch (Wrong wrong) {
+        } catch (InvalidManifestException wrong) {
             return Optional.of(
                     "not every coordinator of the pool knows models with "
                             + wrong.getMessage()
@@ -72,7 +72,7 @@ public final class ManifestRules {
             checkBlocks(manifest, names);
             checkRanges(manifest);
             return Optional.empty();
-        } catch (Wrong wrong) {
+        } catch (InvalidManifestException wrong) {
             return Optional.of("the manifest cannot be right: " + wrong.getMessage());
         }
     }
@@ -177,14 +177,14 @@ public final class ManifestRules {
     @SuppressWarnings({"FormatStringAnnotation", "AnnotateFormatMethod"})
     private static void require(boolean holds, String sentence, Object... values) {
         if (!holds) {
-            throw new Wrong(sentence.formatted(values));
+            throw new InvalidManifestException(sentence.formatted(values));
         }
     }
 
-    private static final class Wrong extends RuntimeException {
+    private static final class InvalidManifestException extends RuntimeException {
         private static final long serialVersionUID = 1;
 
-        Wrong(String sentence) {
+        InvalidManifestException(String sentence) {
             super(sentence, null, false, false);
         }
     }

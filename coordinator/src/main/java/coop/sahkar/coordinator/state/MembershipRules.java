@@ -28,14 +28,14 @@ public final class MembershipRules {
 
     private MembershipRules() {}
 
-    static Step issue(PoolState state, IssueToken issue) {
+    static RuleResult issue(PoolState state, IssueToken issue) {
         Membership members = state.members();
         JoinTokenRecord token = issue.token();
         if (token.hash().length() != HASH_DIGITS
                 || token.usesLeft() < 1
                 || token.usesLeft() > MAX_USES
                 || token.expiresAtMillis() <= issue.nowMillis()) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "a token lets in 1 to %s nodes until a time to come".formatted(MAX_USES));
@@ -44,22 +44,22 @@ public final class MembershipRules {
         tokens.values().removeIf(t -> t.expiresAtMillis() <= issue.nowMillis());
         tokens.put(token.hash(), token);
         if (tokens.size() > MAX_TOKENS) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "%s tokens are open already; wait until some expire".formatted(MAX_TOKENS));
         }
-        return Step.to(
+        return RuleResult.to(
                 StateChange.members(
                         state,
                         new Membership(
                                 tokens, members.nodes(), members.revoked(), members.excluded())));
     }
 
-    static Step enrol(PoolState state, EnrolNode enrol) {
+    static RuleResult enrol(PoolState state, EnrolNode enrol) {
         Optional<Refusal> refusal = problem(state.members(), enrol);
         if (refusal.isPresent()) {
-            return new Step(state, refusal.get());
+            return new RuleResult(state, refusal.get());
         }
         Membership members = state.members();
         NodeRecord node = enrol.node();
@@ -71,7 +71,7 @@ public final class MembershipRules {
         if (token != null && token.usesLeft() > 1) {
             tokens.put(token.hash(), token.used());
         }
-        return Step.to(
+        return RuleResult.to(
                 StateChange.members(
                         state,
                         new Membership(tokens, nodes, members.revoked(), members.excluded())));
@@ -123,12 +123,12 @@ public final class MembershipRules {
         return Optional.of(new Refusal(reason, message));
     }
 
-    static Step revoke(PoolState state, RevokeNode revoke) {
+    static RuleResult revoke(PoolState state, RevokeNode revoke) {
         Membership members = state.members();
         SortedMap<String, NodeRecord> nodes = new TreeMap<>(members.nodes());
         NodeRecord node = nodes.remove(NodeRecord.key(revoke.role(), revoke.id()));
         if (node == null) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.NOT_FOUND,
                     "no %s is called %s".formatted(revoke.role().word(), revoke.id()));
@@ -137,13 +137,13 @@ public final class MembershipRules {
         revoked.values().removeIf(until -> until <= revoke.nowMillis());
         revoked.put(node.number(), revoke.untilMillis());
         if (revoked.size() > MAX_REVOKED) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "%s certificates are revoked already; wait until some expire"
                             .formatted(MAX_REVOKED));
         }
-        return Step.to(
+        return RuleResult.to(
                 StateChange.members(
                         state,
                         new Membership(members.tokens(), nodes, revoked, members.excluded())));

@@ -22,9 +22,9 @@ final class PolicyRules {
 
     private PolicyRules() {}
 
-    static Step change(PoolState state, ChangePolicy change) {
+    static RuleResult change(PoolState state, ChangePolicy change) {
         if (change.settings().size() > MAX_SETTINGS || change.expected().size() > MAX_SETTINGS) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "at most %s settings are changed at once".formatted(MAX_SETTINGS));
@@ -33,7 +33,7 @@ final class PolicyRules {
         for (Setting expected : change.expected()) {
             String is = now.getOrDefault(expected.name(), "");
             if (!is.equals(expected.value())) {
-                return Step.refuse(
+                return RuleResult.refuse(
                         state,
                         Reason.STALE,
                         "%s is '%s' and not '%s'"
@@ -44,37 +44,37 @@ final class PolicyRules {
     }
 
     /** The state with other settings, all or none. */
-    static Step with(PoolState state, List<Setting> settings) {
+    static RuleResult with(PoolState state, List<Setting> settings) {
         PolicySettings after = state.settings();
         try {
             for (Setting setting : settings) {
                 after = after.with(setting.name(), setting.value());
             }
         } catch (IllegalArgumentException wrong) {
-            return Step.refuse(state, Reason.INVALID, String.valueOf(wrong.getMessage()));
+            return RuleResult.refuse(state, Reason.INVALID, String.valueOf(wrong.getMessage()));
         }
         boolean handsOver =
                 after.votes().membersDecide() && !state.assembly().rules().membersDecide();
         if (handsOver && VoteRules.members(state, Long.MAX_VALUE).size() < LEAST_MEMBERS) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "members can decide once there are %s with a key of their own; 'sahkar keys create --account NAME' makes one"
                             .formatted(LEAST_MEMBERS));
         }
-        Step access = AccountRules.setAccess(state, after.access());
+        RuleResult access = AccountRules.setAccess(state, after.access());
         return access.refusal() != null
                 ? access
-                : Step.to(
+                : RuleResult.to(
                         StateChange.assembly(
                                 StateChange.policy(access.state(), after.policy()),
                                 state.assembly().with(after.votes())));
     }
 
     /** Where members decide, operators do not. */
-    static Step unlessMembersDecide(PoolState state, Step step) {
+    static RuleResult unlessMembersDecide(PoolState state, RuleResult step) {
         return state.assembly().rules().membersDecide()
-                ? Step.refuse(state, Reason.INVALID, MEMBERS_DECIDE)
+                ? RuleResult.refuse(state, Reason.INVALID, MEMBERS_DECIDE)
                 : step;
     }
 

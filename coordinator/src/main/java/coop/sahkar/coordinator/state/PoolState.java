@@ -1,11 +1,11 @@
 package coop.sahkar.coordinator.state;
 
-import coop.sahkar.governance.AccountBook;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.ledger.AccountName;
 import coop.sahkar.governance.ledger.Ledger;
-import coop.sahkar.governance.vote.Assembly;
+import coop.sahkar.governance.vote.ProposalRegistry;
 import coop.sahkar.proto.Tickets;
 import java.security.PublicKey;
 import java.util.Collections;
@@ -37,11 +37,11 @@ public record PoolState(
         SortedMap<String, ModelRecord> models,
         Placement placement,
         SortedMap<String, TicketKeyRecord> ticketKeys,
-        AccountBook accounts,
+        AccountRegistry accounts,
         Ledger ledger,
         Cluster cluster,
         Membership members,
-        Assembly assembly,
+        ProposalRegistry assembly,
         List<AppliedCommand> recent) {
 
     /** A new pool. */
@@ -52,11 +52,11 @@ public record PoolState(
                     new TreeMap<>(),
                     Placement.EMPTY,
                     new TreeMap<>(),
-                    AccountBook.EMPTY,
+                    AccountRegistry.EMPTY,
                     Ledger.EMPTY,
                     Cluster.EMPTY,
                     Membership.EMPTY,
-                    Assembly.EMPTY,
+                    ProposalRegistry.EMPTY,
                     List.of());
 
     /** A pool of machines and models, without accounts, books, or coordinators that spoke. */
@@ -73,11 +73,11 @@ public record PoolState(
                 models,
                 placement,
                 ticketKeys,
-                AccountBook.EMPTY,
+                AccountRegistry.EMPTY,
                 Ledger.EMPTY,
                 Cluster.EMPTY,
                 Membership.EMPTY,
-                Assembly.EMPTY,
+                ProposalRegistry.EMPTY,
                 recent);
     }
 

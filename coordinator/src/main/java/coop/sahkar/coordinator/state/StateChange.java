@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.state;
 
-import coop.sahkar.governance.AccountBook;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.ledger.Ledger;
-import coop.sahkar.governance.vote.Assembly;
+import coop.sahkar.governance.vote.ProposalRegistry;
 import java.util.List;
 import java.util.SortedMap;
 import java.util.function.Consumer;
@@ -32,7 +32,7 @@ final class StateChange {
         return with(s, parts -> parts.ticketKeys = ticketKeys);
     }
 
-    static PoolState accounts(PoolState s, AccountBook accounts) {
+    static PoolState accounts(PoolState s, AccountRegistry accounts) {
         return with(s, parts -> parts.accounts = accounts);
     }
 
@@ -48,7 +48,7 @@ final class StateChange {
         return with(s, parts -> parts.members = members);
     }
 
-    static PoolState assembly(PoolState s, Assembly assembly) {
+    static PoolState assembly(PoolState s, ProposalRegistry assembly) {
         return with(s, parts -> parts.assembly = assembly);
     }
 
@@ -56,27 +56,27 @@ final class StateChange {
         return with(s, parts -> parts.recent = recent);
     }
 
-    private static PoolState with(PoolState s, Consumer<Parts> change) {
-        Parts parts = new Parts(s);
+    private static PoolState with(PoolState s, Consumer<Builder> change) {
+        Builder parts = new Builder(s);
         change.accept(parts);
         return parts.together();
     }
 
     /** All parts of a state, to be changed and put together again. */
-    private static final class Parts {
+    private static final class Builder {
         private Policy policy;
         private SortedMap<String, WorkerRecord> workers;
         private SortedMap<String, ModelRecord> models;
         private Placement placement;
         private SortedMap<String, TicketKeyRecord> ticketKeys;
-        private AccountBook accounts;
+        private AccountRegistry accounts;
         private Ledger ledger;
         private Cluster cluster;
         private Membership members;
-        private Assembly assembly;
+        private ProposalRegistry assembly;
         private List<AppliedCommand> recent;
 
-        Parts(PoolState s) {
+        Builder(PoolState s) {
             policy = s.policy();
             workers = s.workers();
             models = s.models();

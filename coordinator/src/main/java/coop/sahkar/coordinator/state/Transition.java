@@ -13,18 +13,18 @@ import coop.sahkar.coordinator.state.Command.EnrolNode;
 import coop.sahkar.coordinator.state.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.Command.ForgetWorker;
-import coop.sahkar.coordinator.state.Command.GiveNotice;
 import coop.sahkar.coordinator.state.Command.IssueToken;
-import coop.sahkar.coordinator.state.Command.NoteDayUsage;
 import coop.sahkar.coordinator.state.Command.OpenProposal;
 import coop.sahkar.coordinator.state.Command.PostUsage;
 import coop.sahkar.coordinator.state.Command.PublishModel;
 import coop.sahkar.coordinator.state.Command.PutAccount;
 import coop.sahkar.coordinator.state.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.Command.RecordDayUsage;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.Command.RevokeKey;
 import coop.sahkar.coordinator.state.Command.RevokeNode;
+import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.Command.SetAccess;
 import coop.sahkar.coordinator.state.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.Command.SetPolicy;
@@ -72,26 +72,26 @@ public final class Transition {
                 return new Outcome(state, earlier.refusal());
             }
         }
-        Step step = step(state, logged.command(), logged.index());
+        RuleResult step = step(state, logged.command(), logged.index());
         PoolState next = remember(step.state(), new AppliedCommand(logged.id(), step.refusal()));
         return new Outcome(next, step.refusal());
     }
 
-    private static Step step(PoolState state, Command command, long index) {
+    private static RuleResult step(PoolState state, Command command, long index) {
         return switch (command) {
             case RegisterWorker register -> registerWorker(state, register.worker());
             case ForgetWorker forget -> forgetWorker(state, forget.workerId());
             case PublishModel publish -> publishModel(state, publish);
             case WithdrawModel withdraw -> withdrawModel(state, withdraw.modelId());
-            case GiveNotice notice -> NoticeRules.give(state, notice);
+            case ScheduleWithdrawal notice -> WithdrawalRules.give(state, notice);
             case SetDraftModel set -> DraftModelRules.set(state, set);
             case AdoptPlacement adopt -> adoptPlacement(state, adopt.placement());
             case AddTicketKey add -> addTicketKey(state, add.key());
             case SetPolicy set ->
                     PolicyRules.unlessMembersDecide(
-                            state, Step.to(StateChange.policy(state, set.policy())));
+                            state, RuleResult.to(StateChange.policy(state, set.policy())));
             case ChangePolicy change -> PolicyRules.change(state, change);
-            case Barrier _ -> Step.to(state);
+            case Barrier _ -> RuleResult.to(state);
             case IssueToken issue -> MembershipRules.issue(state, issue);
             case EnrolNode enrol -> MembershipRules.enrol(state, enrol);
             case RevokeNode revoke -> MembershipRules.revoke(state, revoke);
@@ -104,11 +104,11 @@ public final class Transition {
             case ChangeAccount change -> AccountRules.changeAccount(state, change);
             case AddKey add -> AccountRules.addKey(state, add.key());
             case RevokeKey end -> AccountRules.revokeKey(state, end.keyId(), end.atMillis());
-            case NoteDayUsage note -> AccountRules.noteDayUsage(state, note.usage());
+            case RecordDayUsage note -> AccountRules.noteDayUsage(state, note.usage());
             case SetAccess set ->
                     PolicyRules.unlessMembersDecide(
                             state, AccountRules.setAccess(state, set.access()));
-            case PostUsage post -> UsageStep.post(state, post.batch());
+            case PostUsage post -> UsageRules.post(state, post.batch());
             case AnnounceCoordinator announce ->
                     ClusterRules.announce(state, announce.coordinator());
             case ForgetCoordinator forget -> ClusterRules.forget(state, forget.id());
@@ -116,51 +116,51 @@ public final class Transition {
         };
     }
 
-    private static Step registerWorker(PoolState state, WorkerRecord worker) {
+    private static RuleResult registerWorker(PoolState state, WorkerRecord worker) {
         boolean known = state.workers().containsKey(worker.id());
         if (!known && state.workers().size() >= MAX_WORKERS) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "the pool knows %s workers already and takes no more".formatted(MAX_WORKERS));
         }
         SortedMap<String, WorkerRecord> workers = new TreeMap<>(state.workers());
         workers.put(worker.id(), worker);
-        return Step.to(StateChange.workers(state, workers));
+        return RuleResult.to(StateChange.workers(state, workers));
     }
 
-    private static Step forgetWorker(PoolState state, String workerId) {
+    private static RuleResult forgetWorker(PoolState state, String workerId) {
         if (!state.workers().containsKey(workerId)) {
-            return Step.refuse(state, Reason.NOT_FOUND, "no worker is called " + workerId);
+            return RuleResult.refuse(state, Reason.NOT_FOUND, "no worker is called " + workerId);
         }
         if (!state.placement().of(workerId).isEmpty()) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.STALE,
                     "worker %s still has a part in the placement".formatted(workerId));
         }
         SortedMap<String, WorkerRecord> workers = new TreeMap<>(state.workers());
         workers.remove(workerId);
-        return Step.to(StateChange.workers(state, workers));
+        return RuleResult.to(StateChange.workers(state, workers));
     }
 
-    private static Step publishModel(PoolState state, PublishModel publish) {
+    private static RuleResult publishModel(PoolState state, PublishModel publish) {
         Optional<String> wrong =
                 ManifestRules.problem(publish.manifest(), state.cluster().level())
                         .or(() -> wrongTerms(publish));
         if (wrong.isPresent()) {
-            return Step.refuse(state, Reason.INVALID, wrong.get());
+            return RuleResult.refuse(state, Reason.INVALID, wrong.get());
         }
         String id = publish.manifest().id();
         ModelRecord known = state.models().get(id);
         if (known == null && state.models().size() >= MAX_MODELS) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "the pool holds %s models already; withdraw one first".formatted(MAX_MODELS));
         }
         if (known != null && !known.manifest().equals(publish.manifest())) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     id + " is published already with another manifest; one of the two is wrong");
@@ -175,7 +175,7 @@ public final class Transition {
                                 publish.atMillis());
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
         models.put(id, record);
-        return Step.to(StateChange.models(state, models));
+        return RuleResult.to(StateChange.models(state, models));
     }
 
     private static Optional<String> wrongTerms(PublishModel publish) {
@@ -201,21 +201,21 @@ public final class Transition {
         return Optional.empty();
     }
 
-    private static Step withdrawModel(PoolState state, String modelId) {
+    private static RuleResult withdrawModel(PoolState state, String modelId) {
         if (!state.models().containsKey(modelId)) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state, Reason.NOT_FOUND, "no model %s is published".formatted(modelId));
         }
         SortedMap<String, ModelRecord> models = new TreeMap<>(state.models());
         models.remove(modelId);
-        return Step.to(StateChange.models(state, DraftModelRules.without(modelId, models)));
+        return RuleResult.to(StateChange.models(state, DraftModelRules.without(modelId, models)));
     }
 
-    private static Step adoptPlacement(PoolState state, Placement placement) {
+    private static RuleResult adoptPlacement(PoolState state, Placement placement) {
         Placement current = state.placement();
         if (placement.parent() != current.generation()
                 || placement.generation() != current.generation() + 1) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.STALE,
                     "placement %s was made from %s, but %s is in force; plan again"
@@ -226,30 +226,31 @@ public final class Transition {
         }
         Optional<Refusal> wrong = PlacementRules.problem(state, placement);
         if (wrong.isPresent()) {
-            return new Step(state, wrong.get());
+            return new RuleResult(state, wrong.get());
         }
-        return Step.to(StateChange.placement(state, placement));
+        return RuleResult.to(StateChange.placement(state, placement));
     }
 
-    private static Step addTicketKey(PoolState state, TicketKeyRecord key) {
+    private static RuleResult addTicketKey(PoolState state, TicketKeyRecord key) {
         int bytes = key.publicKey().bytes().length;
         if (key.keyId().isEmpty()
                 || key.keyId().length() > Limits.MAX_WORKER_ID
                 || bytes == 0
                 || bytes > MAX_KEY_BYTES) {
-            return Step.refuse(state, Reason.INVALID, "a ticket key needs an id and its bytes");
+            return RuleResult.refuse(
+                    state, Reason.INVALID, "a ticket key needs an id and its bytes");
         }
         SortedMap<String, TicketKeyRecord> keys = new TreeMap<>(state.ticketKeys());
         TicketKeyRecord known = keys.putIfAbsent(key.keyId(), key);
         if (known != null && !known.equals(key)) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state, Reason.INVALID, "another key is called %s".formatted(key.keyId()));
         }
         if (keys.size() > MAX_TICKET_KEYS) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state, Reason.FULL, "the pool has %s ticket keys".formatted(MAX_TICKET_KEYS));
         }
-        return Step.to(StateChange.ticketKeys(state, keys));
+        return RuleResult.to(StateChange.ticketKeys(state, keys));
     }
 
     private static PoolState remember(PoolState state, AppliedCommand applied) {

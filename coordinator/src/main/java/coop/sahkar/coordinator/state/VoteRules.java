@@ -7,10 +7,10 @@ import coop.sahkar.coordinator.state.Refusal.Reason;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
-import coop.sahkar.governance.vote.Assembly;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Outcome;
 import coop.sahkar.governance.vote.Proposal.Result;
+import coop.sahkar.governance.vote.ProposalRegistry;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
@@ -50,31 +50,32 @@ public final class VoteRules {
         return members;
     }
 
-    static Step open(PoolState state, Proposal proposal) {
-        Assembly assembly = state.assembly();
+    static RuleResult open(PoolState state, Proposal proposal) {
+        ProposalRegistry assembly = state.assembly();
         List<Proposal> open = assembly.open();
         if (!members(state, Long.MAX_VALUE).contains(proposal.author())) {
-            return Step.refuse(state, Reason.INVALID, "only members propose something");
+            return RuleResult.refuse(state, Reason.INVALID, "only members propose something");
         }
         if (malformed(proposal) || assembly.proposals().containsKey(proposal.id())) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "a proposal changes 1 to %s settings and says why in a line of at most %s characters"
                             .formatted(MAX_CHANGES, MAX_WHY));
         }
         long ofAuthor = open.stream().filter(p -> p.author().equals(proposal.author())).count();
-        if (open.size() >= Assembly.MOST_OPEN || ofAuthor >= Assembly.MOST_OPEN_OF_ONE) {
-            return Step.refuse(
+        if (open.size() >= ProposalRegistry.MOST_OPEN
+                || ofAuthor >= ProposalRegistry.MOST_OPEN_OF_ONE) {
+            return RuleResult.refuse(
                     state,
                     Reason.FULL,
                     "%s proposals are open, %s of them by the same member: wait until some are decided"
                             .formatted(open.size(), ofAuthor));
         }
-        Step would = PolicyRules.with(state, settings(proposal));
+        RuleResult would = PolicyRules.with(state, settings(proposal));
         return would.refusal() != null
-                ? new Step(state, would.refusal())
-                : Step.to(StateChange.assembly(state, assembly.with(proposal)));
+                ? new RuleResult(state, would.refusal())
+                : RuleResult.to(StateChange.assembly(state, assembly.with(proposal)));
     }
 
     private static boolean malformed(Proposal proposal) {
@@ -91,17 +92,17 @@ public final class VoteRules {
                         .anyMatch(c -> c.name().length() + c.value().length() > MAX_SETTING);
     }
 
-    static Step vote(PoolState state, CastVote vote) {
+    static RuleResult vote(PoolState state, CastVote vote) {
         Proposal proposal = state.assembly().proposals().get(vote.proposalId());
         if (proposal == null) {
             return noSuch(state, vote.proposalId());
         }
         if (!proposal.open() || vote.atMillis() >= proposal.closesAtMillis()) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state, Reason.STALE, "the vote on %s is over".formatted(proposal.id()));
         }
         if (!members(state, proposal.openedAtMillis()).contains(vote.accountId())) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state,
                     Reason.INVALID,
                     "on %s vote those who were members when it was made".formatted(proposal.id()));
@@ -109,19 +110,19 @@ public final class VoteRules {
         return with(state, proposal.voted(vote.accountId(), vote.inFavour()));
     }
 
-    static Step close(PoolState state, CloseProposal close, long index) {
+    static RuleResult close(PoolState state, CloseProposal close, long index) {
         Proposal proposal = state.assembly().proposals().get(close.proposalId());
         if (proposal == null) {
             return noSuch(state, close.proposalId());
         }
         Optional<Result> result = result(state, proposal, close.atMillis());
         if (result.isEmpty()) {
-            return Step.refuse(
+            return RuleResult.refuse(
                     state, Reason.STALE, "the vote on %s is not over".formatted(proposal.id()));
         }
         Result counted = result.get().inEntry(index);
         if (counted.outcome() == Outcome.ADOPTED) {
-            Step changed = PolicyRules.with(state, settings(proposal));
+            RuleResult changed = PolicyRules.with(state, settings(proposal));
             if (changed.refusal() == null) {
                 return with(changed.state(), proposal.decided(counted));
             }
@@ -144,12 +145,12 @@ public final class VoteRules {
                 : Optional.empty();
     }
 
-    private static Step with(PoolState state, Proposal proposal) {
-        return Step.to(StateChange.assembly(state, state.assembly().with(proposal)));
+    private static RuleResult with(PoolState state, Proposal proposal) {
+        return RuleResult.to(StateChange.assembly(state, state.assembly().with(proposal)));
     }
 
-    private static Step noSuch(PoolState state, String id) {
-        return Step.refuse(
+    private static RuleResult noSuch(PoolState state, String id) {
+        return RuleResult.refuse(
                 state,
                 Reason.NOT_FOUND,
                 "there is no proposal %s; 'sahkar vote' lists them"

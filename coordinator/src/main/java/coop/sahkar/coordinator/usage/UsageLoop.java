@@ -23,11 +23,11 @@ public final class UsageLoop implements AutoCloseable {
     private static final int END_SECONDS = 10;
 
     /** Batches of one round; there is more than one only after the log was away. */
-    private static final int MAX_BATCHES = UsageBook.MAX_SHEETS + 1;
+    private static final int MAX_BATCHES = UsageBuffer.MAX_SHEETS + 1;
 
     private final String coordinator;
     private final ReplicatedLog log;
-    private final UsageBook book;
+    private final UsageBuffer book;
     private final LongSupplier unixMillis;
     private final ScheduledExecutorService thread;
     private final Time time;
@@ -40,7 +40,7 @@ public final class UsageLoop implements AutoCloseable {
     public UsageLoop(
             String coordinator,
             ReplicatedLog log,
-            UsageBook book,
+            UsageBuffer book,
             LongSupplier unixMillis,
             Time time) {
         this.coordinator = coordinator;

@@ -80,7 +80,7 @@ public final class UsageMeter {
         }
         List<RouteStage> stages = proven ? along.stages() : List.of();
         sink.record(
-                new Use(
+                new UsageEvent(
                         account,
                         along.modelId(),
                         along.blockCount(),

@@ -4,5 +4,5 @@ package coop.sahkar.coordinator.usage;
 @FunctionalInterface
 public interface UsageSink {
     /** Tokens were delivered that were not told before. */
-    void record(Use use);
+    void record(UsageEvent use);
 }

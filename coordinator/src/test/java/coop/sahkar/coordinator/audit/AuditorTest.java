@@ -57,7 +57,7 @@ class AuditorTest {
             JudgedPool pool = new JudgedPool(3, seed);
             pool.faults.put("b2", Fault.WRONG);
             // Each of the nine has its turn, and then it has every second one.
-            audit(pool, 9 + 2 * Suspicions.TRIALS_TO_LOSE + 6, seed);
+            audit(pool, 9 + 2 * SuspicionTracker.TRIALS_TO_LOSE + 6, seed);
             assertThat(pool.excluded()).as("seed %s", seed).containsExactly("b2");
         }
     }

@@ -5,7 +5,7 @@ import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.Command.PublishModel;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.ModelManifest;
@@ -24,7 +24,7 @@ import java.util.TreeSet;
  * A pool whose workers are honest, but round differently, or not honest. A model of six blocks is
  * cut in three parts, each held by as many workers: {@code a1, a2, ... b1, ... c1, ...}.
  */
-final class JudgedPool implements Asker {
+final class JudgedPool implements ProbeRunner {
     /** In so many questions of a hundred two words are nearly even, and machines may differ. */
     private static final int NEARLY_EVEN = 8;
 
@@ -78,9 +78,8 @@ final class JudgedPool implements Asker {
                                 0,
                                 0,
                                 0,
-                                ShardStatus.Pace.UNKNOWN);
-                serving.put(
-                        id, new WorkerPresence(id, Standing.HERE, 1, List.of(shard), 1, Map.of()));
+                                ShardStatus.TokenTimings.UNKNOWN);
+                serving.put(id, new WorkerPresence(id, State.HERE, 1, List.of(shard), 1, Map.of()));
             }
         }
         return serving;
@@ -103,22 +102,23 @@ final class JudgedPool implements Asker {
     }
 
     @Override
-    public Reply ask(Question question, Collection<String> avoid, Collection<String> prefer) {
+    public ProbeResult ask(
+            ProbeRequest question, Collection<String> avoid, Collection<String> prefer) {
         asked++;
         List<String> chain = new ArrayList<>();
         for (int part = 0; part < PARTS.size(); part++) {
             List<String> may = new ArrayList<>(holders(part));
             may.removeAll(avoid);
             if (may.isEmpty()) {
-                return new Reply.NoChain();
+                return new ProbeResult.NoRoute();
             }
             List<String> kept = may.stream().filter(prefer::contains).toList();
             chain.add(kept.isEmpty() ? may.get(random.nextInt(may.size())) : kept.getFirst());
         }
-        return new Reply.Answer(chain, answer(question, chain), " and why");
+        return new ProbeResult.Completed(chain, answer(question, chain), " and why");
     }
 
-    private List<Integer> answer(Question question, List<String> chain) {
+    private List<Integer> answer(ProbeRequest question, List<String> chain) {
         int right = question.hashCode();
         boolean nearlyEven = Math.floorMod(right, 100) < NEARLY_EVEN;
         int wrong = 0;

@@ -18,8 +18,8 @@ class ModelFaultsTest {
             faults.start((question, _, _) -> {
                 probed.add(question.modelId());
                 return question.modelId().equals("healthy")
-                        ? new Reply.Answer(List.of("a"), List.of(1), "text")
-                        : new Reply.Silence("NaN");
+                        ? new ProbeResult.Completed(List.of("a"), List.of(1), "text")
+                        : new ProbeResult.Failed("NaN");
             });
             List.of("healthy", "broken", "withdrawn").forEach(id -> faults.record(id, "NaN"));
             time.advance(Duration.ofSeconds(ModelFaults.PROBE_INTERVAL_SECONDS));

@@ -4,15 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
+import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorException;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.Fixtures;
-import coop.sahkar.coordinator.Restore;
-import coop.sahkar.coordinator.Surroundings;
-import coop.sahkar.coordinator.accounts.AccountDesk;
+import coop.sahkar.coordinator.LastKnownMembership;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.Caller;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
 import coop.sahkar.coordinator.log.PoolBackup;
@@ -125,9 +125,9 @@ class GroupTest {
             everyMemberWrites("stopped");
             manual.jump(Duration.ofDays(1));
             for (Node node : nodes.values()) {
-                Doorkeeper doorkeeper = node.coordinator().gate().doorkeeper();
+                ApiKeyAuthenticator doorkeeper = node.coordinator().gate().doorkeeper();
                 assertThat(doorkeeper.identify(null, null, InetAddress.getLoopbackAddress()))
-                        .isInstanceOf(Doorkeeper.Entry.Known.class);
+                        .isInstanceOf(ApiKeyAuthenticator.Result.Accepted.class);
             }
             start("b", "");
             everyMemberWrites("returned");
@@ -137,7 +137,7 @@ class GroupTest {
     private void everyMemberWrites(String step) {
         Caller operator = new Caller("op", "op", true, Role.OPERATOR, Tier.unlimited("member"));
         nodes.forEach((id, node) -> {
-            AccountDesk desk = node.coordinator().gate().desk();
+            AccountService desk = node.coordinator().gate().desk();
             desk.create(operator, step + "-" + id, "", "", "");
             assertThat(desk.keys(operator))
                     .anyMatch(key -> key.account().name().equals(step + "-" + id));
@@ -171,12 +171,12 @@ class GroupTest {
     private void restoresTo(String source) {
         byte[] backup = PoolBackup.write(node(source).coordinator().pool().state());
         Path target = directory.resolve("restored");
-        Restore.into(target, "r", backup, time);
-        assertThatThrownBy(() -> Restore.into(target, "r", backup, time))
+        BackupRestorer.into(target, "r", backup, time);
+        assertThatThrownBy(() -> BackupRestorer.into(target, "r", backup, time))
                 .hasMessageContaining("is not empty");
         byte[] torn = backup.clone();
         torn[torn.length - 1]++;
-        assertThatThrownBy(() -> Restore.into(directory.resolve("torn"), "r", torn, time))
+        assertThatThrownBy(() -> BackupRestorer.into(directory.resolve("torn"), "r", torn, time))
                 .hasMessageContaining("damaged");
         try (Node restored = open("r", target, "")) {
             var before = node(source).coordinator().pool().state();
@@ -205,12 +205,12 @@ class GroupTest {
     }
 
     private List<String> members(String id) {
-        return new GroupDoor(node(id).address(), Transport.OPEN, time)
+        return new ClusterClient(node(id).address(), Transport.OPEN, time)
                 .group().getMembersList().stream().map(GroupMember::getId).toList();
     }
 
     private String leader(String id) {
-        return new GroupDoor(node(id).address(), Transport.OPEN, time).group().getLeaderId();
+        return new ClusterClient(node(id).address(), Transport.OPEN, time).group().getLeaderId();
     }
 
     private GroupReply ask(
@@ -242,7 +242,7 @@ class GroupTest {
     }
 
     private Node open(String id, Path data, String joinThrough) {
-        Optional<Surroundings> before = Surroundings.read(data);
+        Optional<LastKnownMembership> before = LastKnownMembership.read(data);
         int port = before.map(b -> Integer.parseInt(b.raft().replaceFirst(".*:", ""))).orElse(0);
         CoordinatorOptions options =
                 CoordinatorOptions.single(id, data).withRaft("127.0.0.1", port);

@@ -6,13 +6,13 @@ import static org.awaitility.Awaitility.await;
 import com.google.protobuf.ByteString;
 import com.linecorp.armeria.server.Server;
 import com.linecorp.armeria.server.grpc.GrpcService;
-import coop.sahkar.coordinator.Secret;
-import coop.sahkar.coordinator.liveness.Attendance;
+import coop.sahkar.coordinator.HmacSecret;
 import coop.sahkar.coordinator.liveness.LeaseTable;
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
-import coop.sahkar.coordinator.relay.RelayDesk;
-import coop.sahkar.coordinator.relay.RelayDesk.Connection;
+import coop.sahkar.coordinator.relay.RelayManager;
+import coop.sahkar.coordinator.relay.RelayManager.ConnectResult;
 import coop.sahkar.coordinator.relay.RelayTokens;
 import coop.sahkar.coordinator.relay.Tunnel;
 import coop.sahkar.coordinator.relay.TunnelEnd;
@@ -66,11 +66,12 @@ class RelayServiceTest {
     private static final long NOW = 1_000_000;
 
     private final KeyPair keys = newKeys();
-    private final RelayTokens tokens = new RelayTokens(new Secret(new byte[32]));
+    private final RelayTokens tokens = new RelayTokens(new HmacSecret(new byte[32]));
     private final LeaseTable leases = new LeaseTable(0);
     private volatile int bytesPerSecond = 1 << 30;
     private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
-    private final RelayDesk desk = new RelayDesk("c.test:7311", leases, () -> bytesPerSecond, time);
+    private final RelayManager desk =
+            new RelayManager("c.test:7311", leases, () -> bytesPerSecond, time);
     private final List<ManagedChannel> channels = new ArrayList<>();
     private Server server = Server.builder().service("/", (_, _) -> null).build();
 
@@ -138,7 +139,7 @@ class RelayServiceTest {
                 new RelayService(
                         desk,
                         tokens,
-                        new Attendance(() -> state, leases, () -> 1),
+                        new Liveness(() -> state, leases, () -> 1),
                         () -> state,
                         () -> NOW);
         server =
@@ -401,7 +402,8 @@ class RelayServiceTest {
         RelayParty unheard = dial(dialling("a", "b"));
         line.next();
         time.advance(Duration.ofMillis(time.stretch(5_000) - 1));
-        assertThat(desk.answer("b", call, new SilentEnd())).isEqualTo(new Connection.Made());
+        assertThat(desk.answer("b", call, new SilentEnd()))
+                .isEqualTo(new ConnectResult.Connected());
         time.advance(Duration.ofMillis(1));
         assertEnds(unheard, "did not take a relayed call");
     }
@@ -411,14 +413,14 @@ class RelayServiceTest {
         Line line = attach("b");
         int most = 256;
         for (int i = 1; i <= most; i++) {
-            assertThat(desk.connect("b", new SilentEnd())).isEqualTo(new Connection.Made());
+            assertThat(desk.connect("b", new SilentEnd())).isEqualTo(new ConnectResult.Connected());
             if (i == most) {
                 assertThat(desk.connect("b", new SilentEnd()))
                         .as("a call that is not taken yet counts")
-                        .isInstanceOf(Connection.Refused.class);
+                        .isInstanceOf(ConnectResult.Refused.class);
             }
             assertThat(desk.answer("b", line.next(), new SilentEnd()))
-                    .isEqualTo(new Connection.Made());
+                    .isEqualTo(new ConnectResult.Connected());
         }
         assertEnds(dial(dialling("a", "b")), "RESOURCE_EXHAUSTED");
     }

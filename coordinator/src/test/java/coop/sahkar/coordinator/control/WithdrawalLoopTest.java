@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.state.Command;
-import coop.sahkar.coordinator.state.Command.GiveNotice;
 import coop.sahkar.coordinator.state.Command.PublishModel;
+import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.CommandId;
 import coop.sahkar.coordinator.state.LoggedCommand;
 import coop.sahkar.coordinator.state.ModelManifest;
@@ -34,7 +34,7 @@ class WithdrawalLoopTest {
     })
     void itGoesWhenItsAnswersHaveEnded(boolean noticed, boolean answers, long after, boolean goes) {
         apply(new PublishModel(TINY, List.of("http://h/f"), 0, 1));
-        apply(new GiveNotice(TINY.id(), 0, noticed ? WEEK : 0));
+        apply(new ScheduleWithdrawal(TINY.id(), 0, noticed ? WEEK : 0));
         assertThat(WithdrawalLoop.due(state, _ -> answers, WEEK + after))
                 .isEqualTo(goes ? List.of(TINY.id()) : List.of());
     }

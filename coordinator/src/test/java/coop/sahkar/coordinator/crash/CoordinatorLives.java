@@ -1,9 +1,9 @@
 package coop.sahkar.coordinator.crash;
 
+import coop.sahkar.coordinator.AtomicFiles;
+import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
-import coop.sahkar.coordinator.Restore;
-import coop.sahkar.coordinator.WholeFile;
 import coop.sahkar.coordinator.accounts.Caller;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.coordinator.raft.LogLife;
@@ -57,7 +57,7 @@ final class CoordinatorLives {
             Ending.of(() -> {
                 for (int number = 1; number <= 2; number++) {
                     FileSteps.attempt(number);
-                    WholeFile.write(
+                    AtomicFiles.write(
                             Path.of(args[0]).resolve(BACKUP), PoolBackup.write(backedUp(number)));
                     FileSteps.acknowledge(number);
                 }
@@ -66,7 +66,7 @@ final class CoordinatorLives {
     }
 
     static void restore(Path folder) {
-        Restore.into(
+        BackupRestorer.into(
                 folder.resolve("data"), "c1", PoolBackup.write(backedUp(2)), TestDefaults.TIME);
     }
 

@@ -134,7 +134,7 @@ class AnthropicTest {
         assertThat(json.at("/content/1/type").stringValue()).isEqualTo("tool_use");
         assertThat(json.at("/content/1/name").stringValue()).isEqualTo("Read");
         assertThat(json.at("/content/1/input/limit").intValue()).isEqualTo(5);
-        assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo("tools");
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("tools");
 
         List<JsonNode> events = told(stream(tools));
         assertThat(types(events))

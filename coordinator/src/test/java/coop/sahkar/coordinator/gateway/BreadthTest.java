@@ -188,7 +188,9 @@ class BreadthTest {
             assertThat(quiet.status()).isEqualTo(200);
             assertThat(quiet.raw().headers().map().keySet())
                     .doesNotContain(
-                            AnswerHeaders.ROUTE, AnswerHeaders.FIRST_TOKEN, AnswerHeaders.DECODE);
+                            CompletionHeaders.ROUTE,
+                            CompletionHeaders.FIRST_TOKEN,
+                            CompletionHeaders.DECODE);
             assertThat(origin(other, "https://example.org")).isEqualTo("https://example.org");
             assertThat(origin(other, "https://elsewhere.example")).isEmpty();
         }

@@ -168,7 +168,7 @@ class ClientShapesTest {
                         "{\"model\":\"%s\",\"%s\":[{\"role\":\"user\",\"content\":\"Look.\"},%s]}"
                                 .formatted(ScriptedPool.NAME, field, turn));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo(field);
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo(field);
         ChatMessage said = asked().getMessages(2);
         assertThat(said.getRole()).isEqualTo("tool");
         assertThat(said.getContent()).isEqualTo("Here:\n" + ChatReader.NO_TEXT);
@@ -196,7 +196,7 @@ class ClientShapesTest {
             String body = path.endsWith("messages") ? anthropic : responses;
             Caller.Reply reply = fixture.caller.post(path, body.formatted(ScriptedPool.NAME));
             assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-            assertThat(reply.header(AnswerHeaders.ADJUSTED)).isIn("messages", "input");
+            assertThat(reply.header(CompletionHeaders.ADJUSTED)).isIn("messages", "input");
             assertThat(asked().getMessagesList())
                     .extracting(ChatMessage::getContent)
                     .containsExactly("Look it up.", "Found.", "And?");

@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.routing.Prospect;
+import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import java.util.List;
@@ -58,7 +58,7 @@ class ComputeFaultTest {
     @ParameterizedTest
     @MethodSource("faults")
     void aFaultOnEveryRouteFailsWithoutWaiting(Problem fault) {
-        fixture.pool.prospect = Prospect.HEALING;
+        fixture.pool.prospect = RouteOutlook.HEALING;
         failing("a", fault);
         failing("b", fault);
         Caller.Reply reply = chat();

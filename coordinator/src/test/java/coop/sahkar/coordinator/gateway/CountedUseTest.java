@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.usage.Use;
+import coop.sahkar.coordinator.usage.UsageEvent;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -50,7 +50,7 @@ class CountedUseTest {
         assertThat(fixture.caller.chat(STREAM).body()).contains("two");
         awaitTokens(2);
         assertThat(desk.promptTokens()).isEqualTo(PROMPT);
-        Use use = desk.uses.getFirst();
+        UsageEvent use = desk.uses.getFirst();
         assertThat(use.account()).startsWith("payer-of-");
         assertThat(use.modelId()).isEqualTo(ScriptedPool.MODEL);
         assertThat(use.stages()).extracting(RouteStage::workerId).containsExactly("a");
@@ -122,12 +122,12 @@ class CountedUseTest {
     @Test
     void aRouteThatNobodySignedEarnsNothing() throws GeneralSecurityException {
         KeyPair pair = KeyPairGenerator.getInstance("Ed25519").generateKeyPair();
-        Use use = afterReroute(pair, "forged", "friend");
+        UsageEvent use = afterReroute(pair, "forged", "friend");
         assertThat(use.stages()).isEmpty();
         assertThat(use.answerTokens()).isEqualTo(1);
     }
 
-    private Use afterReroute(KeyPair pair, String keyId, String spare) {
+    private UsageEvent afterReroute(KeyPair pair, String keyId, String spare) {
         fixture.head(
                 "a",
                 (_, call) -> {

@@ -1,7 +1,7 @@
 package coop.sahkar.coordinator.gateway;
 
-import coop.sahkar.coordinator.usage.UsageDesk;
-import coop.sahkar.coordinator.usage.Use;
+import coop.sahkar.coordinator.usage.UsageEvent;
+import coop.sahkar.coordinator.usage.UsageService;
 import java.security.PublicKey;
 import java.util.List;
 import java.util.Map;
@@ -10,13 +10,13 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 
 /** Keeps what it is told of, and knows the keys and weights it is given. */
-final class CountingDesk implements UsageDesk {
-    final List<Use> uses = new CopyOnWriteArrayList<>();
+final class CountingDesk implements UsageService {
+    final List<UsageEvent> uses = new CopyOnWriteArrayList<>();
     final Map<String, PublicKey> keys = new ConcurrentHashMap<>();
     final Map<String, Integer> weights = new ConcurrentHashMap<>();
 
     @Override
-    public void record(Use use) {
+    public void record(UsageEvent use) {
         uses.add(use);
     }
 
@@ -42,10 +42,10 @@ final class CountingDesk implements UsageDesk {
     }
 
     long answerTokens() {
-        return uses.stream().mapToLong(Use::answerTokens).sum();
+        return uses.stream().mapToLong(UsageEvent::answerTokens).sum();
     }
 
     long promptTokens() {
-        return uses.stream().mapToLong(Use::promptTokens).sum();
+        return uses.stream().mapToLong(UsageEvent::promptTokens).sum();
     }
 }

@@ -41,7 +41,7 @@ class DefaultsTest {
     void aChatSaysWhatHasLessEffect(String field, String adjusted) {
         Caller.Reply reply = caller.chat(GatewayFixture.chat("," + field));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo(adjusted);
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo(adjusted);
     }
 
     @Test
@@ -68,14 +68,14 @@ class DefaultsTest {
                 ",\"response_format\":{\"type\":\"json_schema\",\"json_schema\":{\"name\":\"n\",\"strict\":%s,\"schema\":%s}}";
         Caller.Reply reply = caller.chat(GatewayFixture.chat(form.formatted("false", schema)));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo("response_format");
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("response_format");
         assertThat(asked().getSampling().getGrammar()).contains("\\\"a\\\"", "boolean");
         Caller.Reply ofResponses =
                 caller.post(
                         RESPONSES,
                         "{\"model\":\"%s\",\"input\":\"x\",\"text\":{\"format\":{\"type\":\"json_schema\",\"name\":\"n\",\"schema\":%s}}}"
                                 .formatted(ScriptedPool.NAME, schema));
-        assertThat(ofResponses.header(AnswerHeaders.ADJUSTED)).isEqualTo("text");
+        assertThat(ofResponses.header(CompletionHeaders.ADJUSTED)).isEqualTo("text");
         assertThat(caller.chat(GatewayFixture.chat(form.formatted("true", schema))).status())
                 .isEqualTo(400);
     }
@@ -158,7 +158,7 @@ class DefaultsTest {
                         """
                                 .formatted(ScriptedPool.NAME));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo("include, reasoning, tools");
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("include, reasoning, tools");
         assertThat(asked().getChat().getToolsList())
                 .extracting(tool -> tool.getName())
                 .containsExactly("read", "run");
@@ -180,7 +180,7 @@ class DefaultsTest {
                 .isEqualTo(200);
         assertThat(asked().getChat().getMessages(0).getContent()).isEqualTo("Fine");
         Caller.Reply expired = caller.post(RESPONSES, next.formatted(ScriptedPool.NAME, "msg_0"));
-        assertThat(expired.header(AnswerHeaders.ADJUSTED)).isEqualTo("input");
+        assertThat(expired.header(CompletionHeaders.ADJUSTED)).isEqualTo("input");
         assertThat(asked().getChat().getMessages(0).getContent()).isEqualTo("And you?");
         Caller.Reply gone =
                 caller.post(

@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.routing.Prospect;
+import coop.sahkar.coordinator.routing.RouteOutlook;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.RunRequest;
 import coop.sahkar.testing.ReservedPort;
@@ -23,7 +23,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 class FaultsTest {
     private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
 
-    private static final Patience TIMEOUTS = GatewayFixture.TIMEOUTS;
+    private static final GatewayTimeouts TIMEOUTS = GatewayFixture.TIMEOUTS;
 
     private static final ScriptedHead.Script FAILS_AFTER_ONE_TOKEN =
             (_, call) -> {
@@ -146,7 +146,7 @@ class FaultsTest {
 
     @Test
     void whileThePoolHealsTheReaderWaitsLongerThanForASpare() {
-        fixture.pool.prospect = Prospect.HEALING;
+        fixture.pool.prospect = RouteOutlook.HEALING;
         fixture.head(
                 "a",
                 (_, call) -> {

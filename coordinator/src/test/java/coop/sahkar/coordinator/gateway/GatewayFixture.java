@@ -21,7 +21,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  */
 final class GatewayFixture implements AutoCloseable {
     /** The default timeouts, except that closing does not wait for running generations. */
-    static final Patience TIMEOUTS = withDrain(1);
+    static final GatewayTimeouts TIMEOUTS = withDrain(1);
 
     /** The interval at which a generation checks its timeouts. */
     static final Duration TICK = Duration.ofMillis(TIMEOUTS.tickMillis());
@@ -95,9 +95,9 @@ final class GatewayFixture implements AutoCloseable {
     }
 
     /** The default timeouts with another drain time, which is real time. */
-    static Patience withDrain(int drainMillis) {
-        Patience defaults = Patience.DEFAULT;
-        return new Patience(
+    static GatewayTimeouts withDrain(int drainMillis) {
+        GatewayTimeouts defaults = GatewayTimeouts.DEFAULT;
+        return new GatewayTimeouts(
                 defaults.firstTokenMillis(),
                 defaults.nextTokenMillis(),
                 defaults.slowReaderMillis(),

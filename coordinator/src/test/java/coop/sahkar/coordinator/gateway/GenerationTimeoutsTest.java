@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.accounts.Doorkeeper;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.proto.v1.FinishReason;
 import coop.sahkar.proto.v1.GenerateRequest;
 import coop.sahkar.proto.v1.GenerationEvent;
@@ -27,7 +27,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 @ParameterizedClass
 @ValueSource(ints = {1, TestDefaults.TIMEOUT_FACTOR})
 class GenerationTimeoutsTest {
-    private static final Patience TIMEOUTS = Patience.DEFAULT;
+    private static final GatewayTimeouts TIMEOUTS = GatewayTimeouts.DEFAULT;
     private static final int TICK = TIMEOUTS.tickMillis();
 
     private final ManualTime time;
@@ -51,7 +51,7 @@ class GenerationTimeoutsTest {
         pool.add("a", head.endpoint());
         pool.add("b", spare.endpoint());
         var entry =
-                (Doorkeeper.Entry.Known)
+                (ApiKeyAuthenticator.Result.Accepted)
                         pool.gate()
                                 .doorkeeper()
                                 .identify(
@@ -111,9 +111,9 @@ class GenerationTimeoutsTest {
     @Test
     void aHeadThatDoesNotAnswerAProbeIsReplaced() throws InterruptedException {
         head.frozen = true;
-        tick(HeadWatch.FLOOR_MILLIS - requestEvent());
+        tick(HeadMonitor.FLOOR_MILLIS - requestEvent());
         time.awaitScheduled(2); // the tick and the probe's timeout
-        tick(time.stretch(HeadWatch.ANSWER_MILLIS) - 1);
+        tick(time.stretch(HeadMonitor.ANSWER_MILLIS) - 1);
         time.awaitScheduled(2);
         assertThat(pool.draws).hasSize(1);
         time.advance(Duration.ofMillis(1));

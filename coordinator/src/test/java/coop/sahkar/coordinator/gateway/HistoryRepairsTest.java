@@ -81,7 +81,7 @@ class HistoryRepairsTest {
                                         .collect(Collectors.joining()))
                 .collect(Collectors.joining(" "))
                 .replace(ChatReader.NO_TEXT, "NO_TEXT")
-                .replace(CallHistory.NO_RESULT, "NO_RESULT")
+                .replace(ToolCallHistory.NO_RESULT, "NO_RESULT")
                 .replace('\n', '+')
                 .replace('"', '\'');
     }
@@ -89,7 +89,7 @@ class HistoryRepairsTest {
     private static void assertRepaired(String api, Caller.Reply reply, String expected) {
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(transcript()).isEqualTo(expected);
-        assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo(field(api));
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo(field(api));
     }
 
     @ParameterizedTest
@@ -191,7 +191,7 @@ class HistoryRepairsTest {
         Caller.Reply reply = post(api, expand(messages));
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
         assertThat(transcript()).isEqualTo(expected);
-        assertThat(reply.raw().headers().firstValue(AnswerHeaders.ADJUSTED)).isEmpty();
+        assertThat(reply.raw().headers().firstValue(CompletionHeaders.ADJUSTED)).isEmpty();
     }
 
     private static String expand(String messages) {
@@ -233,7 +233,7 @@ class HistoryRepairsTest {
                 fixture.caller.post(
                         "/v1/messages", body("anthropic", QUESTION, ",'system':'S\\ud83d'"));
         assertThat(transcript()).isEqualTo("system:S\uFFFD user:Q");
-        assertThat(reply.header(AnswerHeaders.ADJUSTED)).isEqualTo("system");
+        assertThat(reply.header(CompletionHeaders.ADJUSTED)).isEqualTo("system");
     }
 
     @Test
@@ -262,7 +262,7 @@ class HistoryRepairsTest {
             assertThat(
                             fixture.caller
                                     .post(path(api), body(api, QUESTION, more))
-                                    .header(AnswerHeaders.ADJUSTED))
+                                    .header(CompletionHeaders.ADJUSTED))
                     .isEqualTo("user, " + field(api));
         } finally {
             head.now(ScriptedHead.saying("fine"));

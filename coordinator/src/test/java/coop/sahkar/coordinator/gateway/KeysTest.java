@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.accounts.KeyText;
+import coop.sahkar.coordinator.accounts.ApiKeyFormat;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.CreateKeyReply;
 import coop.sahkar.proto.v1.CreateKeyRequest;
@@ -62,10 +62,10 @@ class KeysTest {
     void aWrongKeyIsRefusedInOpenAisShapeAndAMeaninglessOneIsNone() {
         for (String path : List.of("/v1/models", "/v1/models/x", "/api/tags", "/v1/usage")) {
             assertThat(get(path, "none").status()).isNotEqualTo(401);
-            assertThat(get(path, KeyText.PREFIX + "1234").status()).isEqualTo(401);
+            assertThat(get(path, ApiKeyFormat.PREFIX + "1234").status()).isEqualTo(401);
         }
         assertThat(chat("sk-no-key-required", "").status()).isEqualTo(200);
-        Caller.Reply refused = chat(KeyText.PREFIX + "1234", "");
+        Caller.Reply refused = chat(ApiKeyFormat.PREFIX + "1234", "");
         assertThat(refused.status()).isEqualTo(401);
         var error = refused.json().get("error");
         assertThat(error.get("type").stringValue()).isEqualTo("authentication_error");
@@ -189,10 +189,11 @@ class KeysTest {
     void aTiersContextBoundsSessions() {
         String key = key("asha", "");
         set("tiers.member.context_tokens", "100");
-        assertThat(chat(key, ",\"max_tokens\":101").header(AnswerHeaders.ADJUSTED))
+        assertThat(chat(key, ",\"max_tokens\":101").header(CompletionHeaders.ADJUSTED))
                 .isEqualTo("max_tokens");
         assertThat(fixture.pool.draws.getLast().positions()).isEqualTo(100);
-        assertThat(chat("none", ",\"max_tokens\":101").header(AnswerHeaders.ADJUSTED)).isEmpty();
+        assertThat(chat("none", ",\"max_tokens\":101").header(CompletionHeaders.ADJUSTED))
+                .isEmpty();
         assertThat(chat(key, ",\"max_tokens\":50").status()).isEqualTo(200);
         assertThat(fixture.pool.draws.getLast().positions()).isEqualTo(100);
     }
@@ -201,7 +202,7 @@ class KeysTest {
     void overGrpcTheSameHolds() {
         String key = key("asha", "");
         set("tiers.member.requests_per_minute", "1");
-        assertThat(generate(KeyText.PREFIX + "1234").getFailed().getProblem().getCode())
+        assertThat(generate(ApiKeyFormat.PREFIX + "1234").getFailed().getProblem().getCode())
                 .isEqualTo(ProblemCode.PROBLEM_CODE_UNAUTHORIZED);
         assertThat(generate(key).hasFinished()).isTrue();
         var problem = generate(key).getFailed().getProblem();
@@ -215,7 +216,8 @@ class KeysTest {
         assertStatus(Status.Code.PERMISSION_DENIED, () -> create("bela", "", "none"));
         assertStatus(Status.Code.PERMISSION_DENIED, () -> create("bela", "", key));
         assertStatus(
-                Status.Code.UNAUTHENTICATED, () -> create("bela", "", KeyText.PREFIX + "1234"));
+                Status.Code.UNAUTHENTICATED,
+                () -> create("bela", "", ApiKeyFormat.PREFIX + "1234"));
         assertStatus(
                 Status.Code.INVALID_ARGUMENT, () -> create("no spaces", "", ScriptedPool.HOST_KEY));
         assertThat(get("/v1/usage?all=true", key).status()).isEqualTo(403);

@@ -38,7 +38,7 @@ class ModelNamesTest {
         for (String path : new String[] {"/v1/chat/completions", "/v1/messages", "/api/chat"}) {
             Caller.Reply reply = fixture.caller.post(path, asked);
             assertThat(reply.status()).as(path + reply.body()).isEqualTo(200);
-            assertThat(reply.header(AnswerHeaders.MODEL)).isEqualTo(ScriptedPool.MODEL);
+            assertThat(reply.header(CompletionHeaders.MODEL)).isEqualTo(ScriptedPool.MODEL);
         }
         assertThat(fixture.caller.get("/v1/models/" + called).json().get("full_id").stringValue())
                 .isEqualTo(ScriptedPool.MODEL);
@@ -50,7 +50,7 @@ class ModelNamesTest {
         fixture.head("a", ScriptedHead.saying("A"));
         String asked = GatewayFixture.chat("").replace(ScriptedPool.NAME, called);
         assertThat(fixture.caller.get("/v1/models/" + called).status()).isEqualTo(404);
-        assertThat(fixture.caller.chat(asked).header(AnswerHeaders.MODEL)).isEmpty();
+        assertThat(fixture.caller.chat(asked).header(CompletionHeaders.MODEL)).isEmpty();
     }
 
     @ParameterizedTest
@@ -68,7 +68,7 @@ class ModelNamesTest {
         fixture.head("a", ScriptedHead.saying("A"));
         Caller.Reply reply = fixture.caller.post(path, "{" + asked + "}");
         assertThat(reply.status()).as(reply.body()).isEqualTo(200);
-        assertThat(reply.header(AnswerHeaders.MODEL)).isEqualTo(ScriptedPool.MODEL);
+        assertThat(reply.header(CompletionHeaders.MODEL)).isEqualTo(ScriptedPool.MODEL);
 
         fixture.pool.names = List.of(ScriptedPool.NAME, "other");
         Caller.Reply choice = fixture.caller.post(path, "{" + asked + "}");

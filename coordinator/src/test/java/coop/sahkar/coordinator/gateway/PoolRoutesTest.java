@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.gateway;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
-import coop.sahkar.coordinator.page.Sight;
+import coop.sahkar.coordinator.page.PageVisibility;
 import java.net.http.HttpRequest;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -15,7 +15,7 @@ class PoolRoutesTest {
 
     @Test
     void visitorsSeeLabelsAndWhoShowsAKeySeesNames() {
-        try (GatewayFixture fixture = seen(Sight.POOL)) {
+        try (GatewayFixture fixture = seen(PageVisibility.POOL)) {
             for (String page : PAGES) {
                 assertThat(fixture.caller.get(page).body())
                         .as(page)
@@ -33,12 +33,12 @@ class PoolRoutesTest {
 
     @Test
     void anOperatorMayShowVisitorsMoreOrNothing() {
-        try (GatewayFixture fixture = seen(Sight.NAMES)) {
+        try (GatewayFixture fixture = seen(PageVisibility.NAMES)) {
             assertThat(fixture.caller.get("/v1/pool/machines").body())
                     .contains(ScriptedPool.DONOR)
                     .doesNotContain("10.0.0.7");
         }
-        try (GatewayFixture fixture = seen(Sight.NOTHING)) {
+        try (GatewayFixture fixture = seen(PageVisibility.NOTHING)) {
             for (String page : new String[] {"/v1/pool", "/v1/pool/machines", "/v1/pool/events"}) {
                 assertThat(fixture.caller.get(page).status()).as(page).isEqualTo(401);
             }
@@ -48,13 +48,13 @@ class PoolRoutesTest {
 
     @Test
     void whoWatchesHearsHowThePoolIsAndThatItChanged() {
-        try (GatewayFixture fixture = seen(Sight.POOL)) {
+        try (GatewayFixture fixture = seen(PageVisibility.POOL)) {
             HttpRequest request = fixture.caller.request("/v1/pool/events").build();
             try (Caller.Streaming events = fixture.caller.stream(request)) {
                 await().until(() -> snapshots(events).size() == 1);
                 assertThat(snapshots(events).getFirst().get("led").booleanValue()).isTrue();
                 fixture.pool.ready = false;
-                fixture.advanceUntil(PoolWatch.LOOK_MILLIS, () -> snapshots(events).size() > 1);
+                fixture.advanceUntil(PoolMonitor.LOOK_MILLIS, () -> snapshots(events).size() > 1);
                 assertThat(snapshots(events).get(1).get("led").booleanValue()).isFalse();
             }
         }
@@ -62,7 +62,7 @@ class PoolRoutesTest {
 
     @Test
     void aPageOfMachinesIsBounded() {
-        try (GatewayFixture fixture = seen(Sight.POOL)) {
+        try (GatewayFixture fixture = seen(PageVisibility.POOL)) {
             for (String query : new String[] {"count=201", "count=-1", "first=-1", "first=x"}) {
                 assertThat(fixture.caller.get("/v1/pool/machines?" + query).status())
                         .as(query)
@@ -88,7 +88,7 @@ class PoolRoutesTest {
                         .build());
     }
 
-    private static GatewayFixture seen(Sight visitors) {
+    private static GatewayFixture seen(PageVisibility visitors) {
         return new GatewayFixture(GatewayFixture.OPTIONS.withVisitors(visitors));
     }
 }

@@ -199,7 +199,8 @@ class ResponsesTest {
     void whatIsKeptIsBoundedAndEnds() {
         ResponseStore store = new ResponseStore();
         ArrayNode said = Json.object().putArray("a").add("x".repeat(100_000));
-        ResponseStore.Kept kept = new ResponseStore.Kept("me", said, Json.object());
+        ResponseStore.StoredResponse kept =
+                new ResponseStore.StoredResponse("me", said, Json.object());
         int fits = (int) (GatewayLimits.MAX_KEPT_RESPONSES_BYTES / 100_010);
         for (int i = 0; i <= fits; i++) {
             store.put("id" + i, kept, 0);
@@ -209,12 +210,13 @@ class ResponsesTest {
         assertThat(store.find("id" + fits, "you", 0)).isNull();
         assertThat(store.find("id" + fits, "me", GatewayLimits.KEPT_RESPONSE_MILLIS)).isNull();
         ArrayNode huge = Json.object().putArray("a").add("x".repeat(300_000));
-        store.put("huge", new ResponseStore.Kept("me", huge, Json.object()), 0);
+        store.put("huge", new ResponseStore.StoredResponse("me", huge, Json.object()), 0);
         assertThat(store.find("huge", "me", 0)).isNull();
         for (int i = 0; i <= GatewayLimits.MAX_KEPT_RESPONSES; i++) {
             store.put(
                     "small" + i,
-                    new ResponseStore.Kept("me", Json.object().putArray("a"), Json.object()),
+                    new ResponseStore.StoredResponse(
+                            "me", Json.object().putArray("a"), Json.object()),
                     0);
         }
         assertThat(store.find("small0", "me", 0)).isNull();

@@ -2,8 +2,8 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.gateway.ResumePlan.Next;
-import coop.sahkar.coordinator.gateway.ResumePlan.Taken;
+import coop.sahkar.coordinator.gateway.ResumePlan.Decision;
+import coop.sahkar.coordinator.gateway.ResumePlan.EventAction;
 import coop.sahkar.proto.ComputeFaults;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
@@ -23,8 +23,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 class ResumePlanTest {
-    private static final Patience PATIENCE =
-            new Patience(60_000, 30_000, 60_000, 10_000, 60_000, 5_000, 100, 5_000, 5_000, 0);
+    private static final GatewayTimeouts PATIENCE =
+            new GatewayTimeouts(
+                    60_000, 30_000, 60_000, 10_000, 60_000, 5_000, 100, 5_000, 5_000, 0);
 
     private final ResumePlan plan = new ResumePlan(PATIENCE);
 
@@ -39,12 +40,12 @@ class ResumePlanTest {
     @EnumSource(Problem.Kind.class)
     void onlySomeFailuresAreWorthAnotherTry(Problem.Kind kind) {
         plan.drawn(ticket(1));
-        Next next = plan.failed(Problem.of(kind, "it failed"), "w1", 0);
+        Decision next = plan.failed(Problem.of(kind, "it failed"), "w1", 0);
         if (kind.retryable()) {
-            assertThat(next).isEqualTo(new Next.TryAgain(0));
+            assertThat(next).isEqualTo(new Decision.Retry(0));
             assertThat(plan.avoid(0)).containsExactly("w1");
         } else {
-            assertThat(next).isEqualTo(new Next.GiveUp(Problem.of(kind, "it failed")));
+            assertThat(next).isEqualTo(new Decision.GiveUp(Problem.of(kind, "it failed")));
         }
     }
 
@@ -54,10 +55,11 @@ class ResumePlanTest {
         plan.drawn(ticket(1));
         plan.failed(ComputeFaults.of("It produced NaN."), "w1", 0);
         assertThat(plan.noRoute(full, true, PATIENCE.spareMillis() - 1))
-                .isInstanceOf(Next.TryAgain.class);
+                .isInstanceOf(Decision.Retry.class);
         assertThat(plan.avoid(PATIENCE.healingMillis())).containsExactly("w1");
         assertThat(plan.noRoute(full, true, PATIENCE.spareMillis()))
-                .isEqualTo(new Next.GiveUp(Problems.lost("It produced NaN.").withoutRoute(full)));
+                .isEqualTo(
+                        new Decision.GiveUp(Problems.lost("It produced NaN.").withoutRoute(full)));
     }
 
     @Test
@@ -68,17 +70,17 @@ class ResumePlanTest {
         plan.failed(lost(), "w2", 0);
         Problem incomplete = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "Layers are missing.");
         assertThat(plan.noRoute(incomplete, true, PATIENCE.spareMillis()))
-                .isInstanceOf(Next.TryAgain.class);
+                .isInstanceOf(Decision.Retry.class);
     }
 
     @Test
     void theThirdLossIsTheLast() {
         for (int epoch = 1; epoch < ResumePlan.MAX_ATTEMPTS; epoch++) {
             plan.drawn(ticket(epoch));
-            assertThat(plan.failed(lost(), "w" + epoch, epoch)).isInstanceOf(Next.TryAgain.class);
+            assertThat(plan.failed(lost(), "w" + epoch, epoch)).isInstanceOf(Decision.Retry.class);
         }
         plan.drawn(ticket(3));
-        assertThat(plan.failed(lost(), "w3", 3)).isEqualTo(new Next.GiveUp(lost()));
+        assertThat(plan.failed(lost(), "w3", 3)).isEqualTo(new Decision.GiveUp(lost()));
     }
 
     @ParameterizedTest
@@ -90,10 +92,10 @@ class ResumePlanTest {
         plan.take(delta(7, "a", 1));
         for (int second = 0; second < 60; second++) {
             assertThat(plan.failed(problem, "w1", 5_000 + 1_000L * second))
-                    .isEqualTo(new Next.TryAgain(second < 2 ? 0 : ResumePlan.MAX_PAUSE_MILLIS));
+                    .isEqualTo(new Decision.Retry(second < 2 ? 0 : ResumePlan.MAX_PAUSE_MILLIS));
             plan.drawn(ticket(2 + second));
         }
-        assertThat(plan.failed(problem, "w1", 65_000)).isEqualTo(new Next.GiveUp(problem));
+        assertThat(plan.failed(problem, "w1", 65_000)).isEqualTo(new Decision.GiveUp(problem));
     }
 
     @Test
@@ -101,10 +103,10 @@ class ResumePlanTest {
         Problem full = Problem.of(Problem.Kind.OVERLOADED, "full");
         for (int epoch = 1; epoch < ResumePlan.MAX_ATTEMPTS; epoch++) {
             plan.drawn(ticket(epoch));
-            assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Next.TryAgain(0));
+            assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Decision.Retry(0));
         }
         plan.drawn(ticket(3));
-        assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Next.GiveUp(full));
+        assertThat(plan.failed(full, "w1", 0)).isEqualTo(new Decision.GiveUp(full));
     }
 
     @Test
@@ -139,11 +141,11 @@ class ResumePlanTest {
             }
             plan.failed(Problem.of(before, "Worker w1 was lost."), "w1", 0);
         }
-        Next next = plan.noRoute(Problem.of(noRoute, "Nobody holds [0, 6)."), false, since);
+        Decision next = plan.noRoute(Problem.of(noRoute, "Nobody holds [0, 6)."), false, since);
         if (outcome.equals("again")) {
-            assertThat(next).isInstanceOf(Next.TryAgain.class);
+            assertThat(next).isInstanceOf(Decision.Retry.class);
         } else {
-            Problem given = ((Next.GiveUp) next).problem();
+            Problem given = ((Decision.GiveUp) next).problem();
             assertThat(given.kind()).hasToString(outcome);
             assertThat(given.message()).contains("[0, 6)");
         }
@@ -154,21 +156,21 @@ class ResumePlanTest {
         plan.drawn(ticket(1));
         plan.failed(lost(), "w1", 0);
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
-        assertThat(plan.noRoute(none, true, 10_000)).isInstanceOf(Next.TryAgain.class);
-        assertThat(plan.noRoute(none, true, 59_999)).isInstanceOf(Next.TryAgain.class);
-        assertThat(plan.noRoute(none, false, 10_000)).isInstanceOf(Next.GiveUp.class);
-        assertThat(plan.noRoute(none, true, 60_000)).isInstanceOf(Next.GiveUp.class);
+        assertThat(plan.noRoute(none, true, 10_000)).isInstanceOf(Decision.Retry.class);
+        assertThat(plan.noRoute(none, true, 59_999)).isInstanceOf(Decision.Retry.class);
+        assertThat(plan.noRoute(none, false, 10_000)).isInstanceOf(Decision.GiveUp.class);
+        assertThat(plan.noRoute(none, true, 60_000)).isInstanceOf(Decision.GiveUp.class);
     }
 
     @Test
     void aHeadWithoutASpareHasSpentTheTimeForFindingOne() {
         plan.drawn(ticket(1));
-        assertThat(plan.withoutSpare(lost(), "w2", 20_000)).isEqualTo(new Next.TryAgain(0));
+        assertThat(plan.withoutSpare(lost(), "w2", 20_000)).isEqualTo(new Decision.Retry(0));
         assertThat(plan.headWithoutSpare()).isTrue();
         assertThat(plan.avoid(20_000)).containsExactly("w2");
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
-        assertThat(plan.noRoute(none, true, 20_000)).isInstanceOf(Next.TryAgain.class);
-        assertThat(plan.noRoute(none, false, 20_000)).isInstanceOf(Next.GiveUp.class);
+        assertThat(plan.noRoute(none, true, 20_000)).isInstanceOf(Decision.Retry.class);
+        assertThat(plan.noRoute(none, false, 20_000)).isInstanceOf(Decision.GiveUp.class);
         plan.drawn(ticket(2));
         assertThat(plan.headWithoutSpare()).isFalse();
     }
@@ -179,16 +181,16 @@ class ResumePlanTest {
         plan.failed(lost(), "w1", 0);
         Problem none = Problem.of(Problem.Kind.MODEL_INCOMPLETE, "none");
         assertThat(List.of(1, 2, 3, 4, 5, 6))
-                .map(i -> ((Next.TryAgain) plan.noRoute(none, false, i)).pauseMillis())
+                .map(i -> ((Decision.Retry) plan.noRoute(none, false, i)).pauseMillis())
                 .containsExactly(100, 200, 400, 800, 1_000, 1_000);
     }
 
     @Test
     void anotherHeadGoesOnWhereTheFirstStopped() {
         plan.drawn(ticket(1));
-        assertThat(plan.take(started())).isInstanceOf(Taken.Pass.class);
-        assertThat(plan.take(delta(7, "ä", 101))).isInstanceOf(Taken.Pass.class);
-        assertThat(plan.take(delta(8, "", 102, 103))).isInstanceOf(Taken.Pass.class);
+        assertThat(plan.take(started())).isInstanceOf(EventAction.Forward.class);
+        assertThat(plan.take(delta(7, "ä", 101))).isInstanceOf(EventAction.Forward.class);
+        assertThat(plan.take(delta(8, "", 102, 103))).isInstanceOf(EventAction.Forward.class);
         plan.failed(lost(), "w1", 0);
         plan.drawn(ticket(2));
         assertThat(plan.session()).isEqualTo(new SessionId(1, 2));
@@ -196,8 +198,8 @@ class ResumePlanTest {
         assertThat(plan.committed()).containsExactly(101, 102, 103);
         assertThat(plan.deliveredBytes()).isEqualTo(2);
         assertThat(plan.prefilling()).isTrue();
-        assertThat(plan.take(started())).isEqualTo(new Taken.Swallow());
-        assertThat(plan.take(delta(10, "b", 104))).isInstanceOf(Taken.Pass.class);
+        assertThat(plan.take(started())).isEqualTo(new EventAction.Drop());
+        assertThat(plan.take(delta(10, "b", 104))).isInstanceOf(EventAction.Forward.class);
         assertThat(plan.prefilling()).isFalse();
         Finished own = Finished.newBuilder().setCompletionTokens(1).build();
         assertThat(plan.finish(own).getCompletionTokens()).isEqualTo(4);
@@ -209,11 +211,11 @@ class ResumePlanTest {
     void aRepairOfTheHeadIsTakenNoteOfAndNotToldTheReader() {
         plan.drawn(ticket(1));
         plan.take(started());
-        assertThat(plan.take(rerouted(3, "w1", 6))).isEqualTo(new Taken.Swallow());
+        assertThat(plan.take(rerouted(3, "w1", 6))).isEqualTo(new EventAction.Drop());
         assertThat(plan.epoch()).isEqualTo(3);
         assertThat(plan.nextEpoch()).isEqualTo(3 + ResumePlan.UNHEARD_REPAIRS);
-        assertThat(plan.take(rerouted(3, "w1", 6))).isInstanceOf(Taken.Breach.class);
-        assertThat(plan.take(rerouted(4, "w1", 5))).isInstanceOf(Taken.Breach.class);
+        assertThat(plan.take(rerouted(3, "w1", 6))).isInstanceOf(EventAction.Violation.class);
+        assertThat(plan.take(rerouted(4, "w1", 5))).isInstanceOf(EventAction.Violation.class);
     }
 
     @Test
@@ -222,7 +224,7 @@ class ResumePlanTest {
             plan.drawn(ticket(1 + i));
             plan.take(started());
             plan.take(delta(7 + i, "x", i));
-            assertThat(plan.failed(lost(), "w1", i)).isEqualTo(new Next.TryAgain(0));
+            assertThat(plan.failed(lost(), "w1", i)).isEqualTo(new Decision.Retry(0));
         }
     }
 
@@ -243,19 +245,21 @@ class ResumePlanTest {
     void tokensOutOfPlaceAreABreach(int position, String why) {
         plan.drawn(ticket(1));
         plan.take(started());
-        assertThat(plan.take(delta(position, "x", 1))).as(why).isInstanceOf(Taken.Breach.class);
+        assertThat(plan.take(delta(position, "x", 1)))
+                .as(why)
+                .isInstanceOf(EventAction.Violation.class);
         assertThat(plan.committed()).isEmpty();
     }
 
     @Test
     void otherBreaches() {
         plan.drawn(ticket(1));
-        assertThat(plan.take(delta(0, "x", 1))).isInstanceOf(Taken.Breach.class);
+        assertThat(plan.take(delta(0, "x", 1))).isInstanceOf(EventAction.Violation.class);
         plan.take(started());
-        assertThat(plan.take(started())).isInstanceOf(Taken.Breach.class);
+        assertThat(plan.take(started())).isInstanceOf(EventAction.Violation.class);
         assertThat(plan.take(GenerationEvent.getDefaultInstance()))
-                .isInstanceOf(Taken.Breach.class);
-        assertThat(plan.take(delta(7, "x", new int[14]))).isInstanceOf(Taken.Breach.class);
+                .isInstanceOf(EventAction.Violation.class);
+        assertThat(plan.take(delta(7, "x", new int[14]))).isInstanceOf(EventAction.Violation.class);
     }
 
     private static Problem lost() {

@@ -53,7 +53,7 @@ class SchemaGrammarTest {
                 "{\"type\":\"object\",\"patternProperties\":{\"^x_[a-z]{2}$\":{\"type\":\"integer\"}%s}}";
         assertThat(grammar(pattern.formatted(""))).isEqualTo(record).contains("integer");
         assertThatThrownBy(() -> grammar(pattern.formatted(",\"^y\":{}")))
-                .isInstanceOf(RefusedRequest.class)
+                .isInstanceOf(InvalidRequestException.class)
                 .hasMessageContaining("patternProperties must hold one pattern");
     }
 
@@ -114,7 +114,7 @@ class SchemaGrammarTest {
     })
     void aRangeOfNumbersHoldsThoseAndNoOthers(BigDecimal low, BigDecimal high) {
         String schema = "{\"minimum\":%s,\"maximum\":%s}".formatted(low, high);
-        Fields fields = new Fields((ObjectNode) Caller.JSON.readTree(schema));
+        JsonFields fields = new JsonFields((ObjectNode) Caller.JSON.readTree(schema));
         String body = Objects.requireNonNull(NumberRange.of(fields, "x")).grammar();
         Pattern same = same(body);
         int held = 0;
@@ -162,7 +162,7 @@ class SchemaGrammarTest {
     @ParameterizedTest
     @CsvSource({"0, 300", "1, 257", "3, 1000", "256, 5000", "0, 65000"})
     void textsMayBeAsLongAsTheirSchemaSays(int least, int most) {
-        String grammar = TextForms.ofLength("x", least, most);
+        String grammar = StringFormats.ofLength("x", least, most);
         assertThat(Grammar.fault("root ::= " + grammar)).isEmpty();
         Pattern same = same(grammar);
         int nearlyMost = most - most / 256;
@@ -207,7 +207,7 @@ class SchemaGrammarTest {
         assertThat(grammar(email.formatted(",\"pattern\":\"^[a-z]+@corp$\""))).isNotEqualTo(plain);
         // An expression that would search for ever says nothing, in no time.
         assertThatThrownBy(() -> grammar(email.formatted(",\"pattern\":\"^(([a-z0-9.@-]+)*)*!$\"")))
-                .isInstanceOf(RefusedRequest.class);
+                .isInstanceOf(InvalidRequestException.class);
     }
 
     @Test
@@ -343,7 +343,7 @@ class SchemaGrammarTest {
     void whatAGrammarCannotHoldToIsNamed(String schema, String field) {
         assertThatThrownBy(() -> grammar(schema))
                 .isInstanceOfSatisfying(
-                        RefusedRequest.class,
+                        InvalidRequestException.class,
                         refused -> assertThat(refused.problem().field()).isEqualTo(field));
     }
 
@@ -356,6 +356,6 @@ class SchemaGrammarTest {
                             .formatted(i, i + 1));
         }
         String schema = "{\"$ref\":\"#/$defs/d0\",\"$defs\":{" + defs + "\"d300\":{}}}";
-        assertThatThrownBy(() -> grammar(schema)).isInstanceOf(RefusedRequest.class);
+        assertThatThrownBy(() -> grammar(schema)).isInstanceOf(InvalidRequestException.class);
     }
 }

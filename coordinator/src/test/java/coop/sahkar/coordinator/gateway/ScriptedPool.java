@@ -1,21 +1,21 @@
 package coop.sahkar.coordinator.gateway;
 
 import coop.sahkar.coordinator.FakeLog;
-import coop.sahkar.coordinator.accounts.AccountDesk;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
-import coop.sahkar.coordinator.accounts.Gate;
-import coop.sahkar.coordinator.accounts.KeyText;
-import coop.sahkar.coordinator.limits.LocalAllowances;
-import coop.sahkar.coordinator.routing.DrawnRoute;
-import coop.sahkar.coordinator.routing.Prospect;
-import coop.sahkar.coordinator.routing.RepairDesk;
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
+import coop.sahkar.coordinator.accounts.ApiKeyFormat;
+import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.routing.RepairLog;
-import coop.sahkar.coordinator.routing.RepairWish;
-import coop.sahkar.coordinator.routing.Repairs;
-import coop.sahkar.coordinator.routing.RouteAnswer;
-import coop.sahkar.coordinator.routing.RouteDesk;
-import coop.sahkar.coordinator.routing.RouteWish;
-import coop.sahkar.coordinator.usage.UsageDesk;
+import coop.sahkar.coordinator.routing.RepairQuery;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteOutlook;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.routing.SignedRoute;
+import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
@@ -46,7 +46,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * A pool of scripted heads, each a route of its own; the first that need not be avoided is drawn.
  */
-final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
+final class ScriptedPool implements GatewayPool, RouteSelector, RouteRepairer {
     private volatile RepairLog repairLog;
 
     static final String NAME = "tiny-Q8_0";
@@ -70,11 +70,11 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     static final String DONOR = "ashas-laptop";
 
     /** Hash of the key of whoever runs this machine. */
-    static final String HOST_KEY = KeyText.PREFIX + "0".repeat(48);
+    static final String HOST_KEY = ApiKeyFormat.PREFIX + "0".repeat(48);
 
     final FakeLog log = new FakeLog();
     private final Time time;
-    private final Gate gate;
+    private final AccessControl gate;
 
     final CountingDesk usage = new CountingDesk();
     final Map<String, String> endpoints = new LinkedHashMap<>();
@@ -87,7 +87,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     /** Signs tickets; without it nobody can. */
     volatile @Nullable KeyPair signer;
 
-    volatile Prospect prospect;
+    volatile RouteOutlook prospect;
     volatile boolean ready;
 
     /**
@@ -109,13 +109,13 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
 
     ScriptedPool(Time time) {
         this.time = time;
-        LocalAllowances allowances =
-                new LocalAllowances(log, time::monotonicMillis, time::unixMillis);
+        LocalAccountLimiter allowances =
+                new LocalAccountLimiter(log, time::monotonicMillis, time::unixMillis);
         this.gate =
-                new Gate(
-                        new Doorkeeper(log, KeyText.hash(HOST_KEY)),
+                new AccessControl(
+                        new ApiKeyAuthenticator(log, ApiKeyFormat.hash(HOST_KEY)),
                         allowances,
-                        new AccountDesk(log, new Random(1), time::unixMillis),
+                        new AccountService(log, new Random(1), time::unixMillis),
                         () -> Optional.of(allowances.used()));
         reset();
     }
@@ -132,7 +132,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
         gone.clear();
         refusal = null;
         signer = null;
-        prospect = Prospect.NONE;
+        prospect = RouteOutlook.NONE;
         ready = true;
         exactTickets = false;
         most = 8;
@@ -150,7 +150,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public UsageDesk usage() {
+    public UsageService usage() {
         return usage;
     }
 
@@ -168,13 +168,13 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public synchronized RouteAnswer draw(RouteWish wish) {
+    public synchronized RouteResult draw(RouteQuery wish) {
         String model = wish.model();
         Set<String> avoid = wish.avoid();
         draws.add(new Draw(model, wish.positions(), avoid, wish.session(), wish.epoch()));
         Problem refused = refusal;
         if (refused != null) {
-            return new RouteAnswer.None(refused);
+            return new RouteResult.NoRoute(refused);
         }
         if (modelsNamed(model).isEmpty()) {
             return none(Problem.Kind.MODEL_NOT_FOUND, "No model " + model + " is published.");
@@ -192,23 +192,23 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public RouteAnswer repair(RepairWish wish) {
-        RouteAnswer answer = another(wish, wish.lost());
-        if (wish.head() == RepairWish.Head.SHOULD_GO) {
+    public RouteResult repair(RepairQuery wish) {
+        RouteResult answer = another(wish, wish.lost());
+        if (wish.head() == RepairQuery.HeadPolicy.SHOULD_GO) {
             Set<String> without = new TreeSet<>(wish.lost());
             without.add(wish.current().head().workerId());
-            RouteAnswer elsewhere = another(wish, without);
-            answer = elsewhere instanceof RouteAnswer.Found ? elsewhere : answer;
+            RouteResult elsewhere = another(wish, without);
+            answer = elsewhere instanceof RouteResult.Found ? elsewhere : answer;
         }
-        return answer instanceof RouteAnswer.None(Problem problem, Prospect _)
-                ? new RouteAnswer.None(problem, prospect)
+        return answer instanceof RouteResult.NoRoute(Problem problem, RouteOutlook _)
+                ? new RouteResult.NoRoute(problem, prospect)
                 : answer;
     }
 
-    private RouteAnswer another(RepairWish wish, Set<String> avoid) {
+    private RouteResult another(RepairQuery wish, Set<String> avoid) {
         Ticket current = wish.current();
         return draw(
-                new RouteWish(
+                new RouteQuery(
                         MODEL,
                         current.maxPositions(),
                         avoid,
@@ -219,17 +219,17 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public Gate gate() {
+    public AccessControl gate() {
         return gate;
     }
 
     @Override
-    public Repairs repairLog() {
+    public RepairTracker repairLog() {
         return repairLog;
     }
 
     @Override
-    public RepairDesk repairs() {
+    public RouteRepairer repairs() {
         return this;
     }
 
@@ -243,11 +243,11 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
         return gone.contains(workerId);
     }
 
-    private static RouteAnswer none(Problem.Kind kind, String sentence) {
-        return new RouteAnswer.None(Problem.of(kind, sentence));
+    private static RouteResult none(Problem.Kind kind, String sentence) {
+        return new RouteResult.NoRoute(Problem.of(kind, sentence));
     }
 
-    private RouteAnswer found(String worker, String endpoint, RouteWish wish) {
+    private RouteResult found(String worker, String endpoint, RouteQuery wish) {
         SessionId session = wish.session();
         Ticket ticket =
                 new Ticket(
@@ -262,8 +262,8 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
                         1);
         byte[] bytes = {1, 2, 3};
         SealedTicket sealed = seal(ticket);
-        return new RouteAnswer.Found(
-                new DrawnRoute(
+        return new RouteResult.Found(
+                new SignedRoute(
                         sealed == null
                                 ? new SealedTicket(ticket, bytes, new byte[] {4}, "key")
                                 : sealed));
@@ -286,7 +286,7 @@ final class ScriptedPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public RouteDesk routes() {
+    public RouteSelector routes() {
         return this;
     }
 

@@ -6,12 +6,12 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.FreePort;
-import coop.sahkar.coordinator.accounts.AccountDesk;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.coordinator.limits.Wish;
+import coop.sahkar.coordinator.limits.QuotaRequest;
 import coop.sahkar.coordinator.state.Command.Setting;
-import coop.sahkar.governance.AccountBook;
+import coop.sahkar.governance.AccountRegistry;
 import coop.sahkar.proto.v1.CoordinatorPass;
 import coop.sahkar.proto.v1.LimitsGrpc;
 import coop.sahkar.proto.v1.TakeRequest;
@@ -82,8 +82,8 @@ class SharedLimitsTest {
     void theLimitIsOneForAllAndOnlyCoordinatorsMayShareIt() {
         Coordinator first = coordinators.getFirst();
         String host = HostKey.read(folder.resolve("c0")).orElseThrow();
-        AccountDesk desk = first.gate().desk();
-        var operator = ((Doorkeeper.Entry.Known) identify(first, host)).caller();
+        AccountService desk = first.gate().desk();
+        var operator = ((ApiKeyAuthenticator.Result.Accepted) identify(first, host)).caller();
         desk.change(
                 operator,
                 List.of(new Setting("tiers.member.requests_per_minute", "12")),
@@ -116,7 +116,7 @@ class SharedLimitsTest {
         }
     }
 
-    private static AccountBook accounts(Coordinator coordinator) {
+    private static AccountRegistry accounts(Coordinator coordinator) {
         return coordinator.pool().state().accounts();
     }
 
@@ -129,7 +129,7 @@ class SharedLimitsTest {
                 coordinator
                         .gate()
                         .allowances()
-                        .take(new Wish(id, account, 0, 0))
+                        .take(new QuotaRequest(id, account, 0, 0))
                         .get(TestDefaults.HANG_SECONDS, TimeUnit.SECONDS);
                 return coordinators.stream()
                         .flatMap(c -> c.gate().used().get().stream())
@@ -169,7 +169,7 @@ class SharedLimitsTest {
         return coordinators.getFirst().pool().state().ticketKeys().firstKey();
     }
 
-    private static Doorkeeper.Entry identify(Coordinator coordinator, String key) {
+    private static ApiKeyAuthenticator.Result identify(Coordinator coordinator, String key) {
         return coordinator
                 .gate()
                 .doorkeeper()

@@ -2,10 +2,10 @@ package coop.sahkar.coordinator.gateway;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.accounts.AccountDesk;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.state.Command.SetAccess;
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
 import java.net.InetAddress;
 import java.net.http.HttpRequest;
@@ -37,9 +37,9 @@ class TenKeysTest {
     @CsvSource({"25, 0", "0, 234"})
     void whatPassesIsTheLimit(int requests, int tokens) {
         fixture.head("w1", ScriptedHead.saying("Hello", " there"));
-        Tier tier = new Tier(Access.MEMBER, requests, tokens, 0, 0, 0);
+        Tier tier = new Tier(AccessPolicy.MEMBER, requests, tokens, 0, 0, 0);
         fixture.pool.log.propose(
-                new SetAccess(new Access(false, new TreeMap<>(Map.of(tier.name(), tier)))));
+                new SetAccess(new AccessPolicy(false, new TreeMap<>(Map.of(tier.name(), tier)))));
         List<String> keys = keys();
         int perMinute = requests > 0 ? requests : tokens / (ScriptedHead.PROMPT_TOKENS + 2);
         long begin = fixture.time.unixMillis();
@@ -93,8 +93,8 @@ class TenKeysTest {
     }
 
     private List<String> keys() {
-        AccountDesk desk = fixture.pool.gate().desk();
-        Doorkeeper.Entry host =
+        AccountService desk = fixture.pool.gate().desk();
+        ApiKeyAuthenticator.Result host =
                 fixture.pool
                         .gate()
                         .doorkeeper()
@@ -105,7 +105,12 @@ class TenKeysTest {
         List<String> keys = new ArrayList<>();
         for (int i = 0; i < KEYS; i++) {
             keys.add(
-                    desk.create(((Doorkeeper.Entry.Known) host).caller(), "member-" + i, "", "", "")
+                    desk.create(
+                                    ((ApiKeyAuthenticator.Result.Accepted) host).caller(),
+                                    "member-" + i,
+                                    "",
+                                    "",
+                                    "")
                             .secret());
         }
         return keys;

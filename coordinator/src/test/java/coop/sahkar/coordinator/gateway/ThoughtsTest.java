@@ -151,9 +151,9 @@ class ThoughtsTest {
 
     private static String read(ThoughtMarks.Builder marks, String text, int length) {
         Started started = Started.newBuilder().setThoughts(marks).build();
-        AnswerReader reader =
+        OutputParser reader =
                 Objects.requireNonNull(
-                        AnswerReader.of(started, new CallRules(Set.of("add"), true)));
+                        OutputParser.of(started, new CallRules(Set.of("add"), true)));
         StringBuilder thoughts = new StringBuilder();
         StringBuilder said = new StringBuilder();
         for (int at = 0; at < text.length(); at += length) {
@@ -164,7 +164,7 @@ class ThoughtsTest {
         return thoughts + "|" + said;
     }
 
-    private static void add(AnswerReader.More more, StringBuilder thoughts, StringBuilder said) {
+    private static void add(OutputParser.Chunk more, StringBuilder thoughts, StringBuilder said) {
         thoughts.append(more.thought());
         for (CallReader.Part part : more.parts()) {
             said.append(

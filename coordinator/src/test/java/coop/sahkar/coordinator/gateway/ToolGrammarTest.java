@@ -25,7 +25,7 @@ class ToolGrammarTest {
                     + "{\"properties\":{\"a\":{\"type\":\"string\",\"pattern\":\"(?=x)\"}}}}}";
 
     private static ToolReader.Tools read(String body) {
-        return ToolReader.read(new Fields((ObjectNode) Caller.JSON.readTree(body)));
+        return ToolReader.read(new JsonFields((ObjectNode) Caller.JSON.readTree(body)));
     }
 
     private static String grammar(String body, String form) {
@@ -116,7 +116,7 @@ class ToolGrammarTest {
         assertThat(grammar(body.formatted("false"), "")).contains("\"\\\"a\\\"\" colon string");
         assertThatThrownBy(() -> grammar(body.formatted("true"), ""))
                 .isInstanceOfSatisfying(
-                        RefusedRequest.class,
+                        InvalidRequestException.class,
                         refused ->
                                 assertThat(refused.problem().field())
                                         .isEqualTo(

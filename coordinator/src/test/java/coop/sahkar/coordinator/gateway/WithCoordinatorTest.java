@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.proto.v1.ListModelsRequest;
 import coop.sahkar.proto.v1.ModelsGrpc;
@@ -54,18 +54,21 @@ class WithCoordinatorTest {
         try (Coordinator coordinator =
                 Coordinator.start(CoordinatorOptions.single("c1", data), TestDefaults.TIME)) {
             host = HostKey.read(data).orElseThrow();
-            Doorkeeper.Entry.Known operator = (Doorkeeper.Entry.Known) identify(coordinator, host);
+            ApiKeyAuthenticator.Result.Accepted operator =
+                    (ApiKeyAuthenticator.Result.Accepted) identify(coordinator, host);
             key = coordinator.gate().desk().create(operator.caller(), "asha", "", "", "").secret();
         }
         try (Coordinator coordinator =
                 Coordinator.start(CoordinatorOptions.single("c1", data), TestDefaults.TIME)) {
-            assertThat(identify(coordinator, key)).isInstanceOf(Doorkeeper.Entry.Known.class);
-            assertThat(identify(coordinator, host)).isInstanceOf(Doorkeeper.Entry.Refused.class);
+            assertThat(identify(coordinator, key))
+                    .isInstanceOf(ApiKeyAuthenticator.Result.Accepted.class);
+            assertThat(identify(coordinator, host))
+                    .isInstanceOf(ApiKeyAuthenticator.Result.Refused.class);
             assertThat(HostKey.read(data)).isPresent();
         }
     }
 
-    private static Doorkeeper.Entry identify(Coordinator coordinator, String key) {
+    private static ApiKeyAuthenticator.Result identify(Coordinator coordinator, String key) {
         return coordinator
                 .gate()
                 .doorkeeper()

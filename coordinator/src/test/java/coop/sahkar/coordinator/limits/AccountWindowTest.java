@@ -23,14 +23,14 @@ class AccountWindowTest {
             assertThat(take(window, tier, 10).requests().remaining()).isEqualTo(2 - i);
             millis += 1_000;
         }
-        Verdict.Refused refused = refused(take(window, tier, 10));
+        LimitDecision.Refused refused = refused(take(window, tier, 10));
         assertThat(refused.limit()).isEqualTo(Limit.REQUESTS_PER_MINUTE);
         assertThat(refused.retryMillis()).isBetween(57_000L, 57_500L);
         millis += refused.retryMillis() - 1;
-        assertThat(take(window, tier, 10)).isInstanceOf(Verdict.Refused.class);
+        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Refused.class);
         millis += 1;
-        assertThat(take(window, tier, 10)).isInstanceOf(Verdict.Granted.class);
-        assertThat(take(window, tier, 10)).isInstanceOf(Verdict.Refused.class);
+        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Refused.class);
     }
 
     @Test
@@ -41,7 +41,7 @@ class AccountWindowTest {
         assertThat(refused(take(window, tier, 30)).limit()).isEqualTo(Limit.TOKENS_PER_MINUTE);
         window.settle(new Settlement("1", "a", true, 20), now());
         assertThat(window.tokensThisMinute(now())).isEqualTo(20);
-        assertThat(take(window, tier, 80)).isInstanceOf(Verdict.Granted.class);
+        assertThat(take(window, tier, 80)).isInstanceOf(LimitDecision.Granted.class);
         window.settle(new Settlement("3", "a", true, 95), now());
         assertThat(window.tokensThisMinute(now())).isEqualTo(115);
         assertThat(refused(take(window, tier, 1)).tokens().remaining()).isZero();
@@ -51,10 +51,10 @@ class AccountWindowTest {
     void whoNeedsMoreThanTheWholeLimitGetsItWhenNothingElseIsUsed() {
         Tier tier = new Tier("t", 0, 100, 1000, 0, 0);
         AccountWindow window = window();
-        assertThat(take(window, tier, 400)).isInstanceOf(Verdict.Granted.class);
-        Verdict.Refused refused = refused(take(window, tier, 400));
+        assertThat(take(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
+        LimitDecision.Refused refused = refused(take(window, tier, 400));
         millis += refused.retryMillis();
-        assertThat(take(window, tier, 400)).isInstanceOf(Verdict.Granted.class);
+        assertThat(take(window, tier, 400)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
@@ -63,14 +63,14 @@ class AccountWindowTest {
         AccountWindow window = window();
         take(window, tier, 60);
         window.settle(new Settlement("1", "a", true, 60), now());
-        Verdict.Refused refused = refused(take(window, tier, 50));
+        LimitDecision.Refused refused = refused(take(window, tier, 50));
         assertThat(refused.limit()).isEqualTo(Limit.TOKENS_PER_DAY);
         assertThat(refused.retryMillis()).isEqualTo(DAY - 1_234);
         AccountWindow later = window;
-        Moment yesterday = new Moment(millis + 10, millis - DAY);
-        assertThat(later.take(wish(50), tier, yesterday)).isInstanceOf(Verdict.Refused.class);
+        ClockReading yesterday = new ClockReading(millis + 10, millis - DAY);
+        assertThat(later.take(wish(50), tier, yesterday)).isInstanceOf(LimitDecision.Refused.class);
         millis += refused.retryMillis();
-        assertThat(take(window, tier, 50)).isInstanceOf(Verdict.Granted.class);
+        assertThat(take(window, tier, 50)).isInstanceOf(LimitDecision.Granted.class);
         assertThat(window.tokensToday(now())).as("settled").isZero();
         window.settle(new Settlement("4", "a", true, 50), now());
         assertThat(window.tokensToday(now())).isEqualTo(50);
@@ -82,8 +82,8 @@ class AccountWindowTest {
         AccountWindow window = window();
         window.atLeast(90, now());
         window.atLeast(40, now());
-        assertThat(take(window, tier, 20)).isInstanceOf(Verdict.Refused.class);
-        assertThat(take(window, tier, 10)).isInstanceOf(Verdict.Granted.class);
+        assertThat(take(window, tier, 20)).isInstanceOf(LimitDecision.Refused.class);
+        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
@@ -94,10 +94,10 @@ class AccountWindowTest {
         take(window, tier, 1);
         assertThat(refused(take(window, tier, 1)).limit()).isEqualTo(Limit.CONCURRENT_SESSIONS);
         window.settle(new Settlement("1", "a", true, 1), now());
-        assertThat(take(window, tier, 1)).isInstanceOf(Verdict.Granted.class);
+        assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
         millis += AccountWindow.SESSION_MILLIS;
         assertThat(window.sessions(now())).isZero();
-        assertThat(take(window, tier, 1)).isInstanceOf(Verdict.Granted.class);
+        assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
@@ -107,7 +107,7 @@ class AccountWindowTest {
         take(window, tier, 10);
         window.settle(new Settlement("1", "a", false, 0), now());
         assertThat(window.idle(now())).isTrue();
-        assertThat(take(window, tier, 10)).isInstanceOf(Verdict.Granted.class);
+        assertThat(take(window, tier, 10)).isInstanceOf(LimitDecision.Granted.class);
     }
 
     @Test
@@ -116,15 +116,15 @@ class AccountWindowTest {
         AccountWindow window = window();
         window.settle(new Settlement("elsewhere", "a", true, 40), now());
         assertThat(window.tokensThisMinute(now())).isEqualTo(40);
-        assertThat(take(window, tier, 1)).isInstanceOf(Verdict.Refused.class);
+        assertThat(take(window, tier, 1)).isInstanceOf(LimitDecision.Refused.class);
     }
 
     @Test
     void theSameRequestAskedTwiceIsTakenOnce() {
         Tier tier = new Tier("t", 5, 100, 0, 0, 0);
         AccountWindow window = window();
-        window.take(new Wish("same", "a", 1, 10), tier, now());
-        Verdict again = window.take(new Wish("same", "a", 1, 10), tier, now());
+        window.take(new QuotaRequest("same", "a", 1, 10), tier, now());
+        LimitDecision again = window.take(new QuotaRequest("same", "a", 1, 10), tier, now());
         assertThat(again.requests().remaining()).isEqualTo(4);
         assertThat(again.tokens().remaining()).isEqualTo(90);
     }
@@ -143,7 +143,7 @@ class AccountWindowTest {
         int granted = 0;
         int minutes = 10;
         while (millis < begin + minutes * 60_000L) {
-            if (take(window, tier, tokens) instanceof Verdict.Granted) {
+            if (take(window, tier, tokens) instanceof LimitDecision.Granted) {
                 window.settle(new Settlement(Integer.toString(lastId), "a", true, tokens), now());
                 granted++;
                 passed.add(1, millis);
@@ -158,20 +158,20 @@ class AccountWindowTest {
         return new AccountWindow(now());
     }
 
-    private Verdict take(AccountWindow window, Tier tier, long tokens) {
+    private LimitDecision take(AccountWindow window, Tier tier, long tokens) {
         return window.take(wish(tokens), tier, now());
     }
 
-    private Wish wish(long tokens) {
-        return new Wish(Integer.toString(++lastId), "a", 1, tokens);
+    private QuotaRequest wish(long tokens) {
+        return new QuotaRequest(Integer.toString(++lastId), "a", 1, tokens);
     }
 
-    private static Verdict.Refused refused(Verdict verdict) {
-        assertThat(verdict).isInstanceOf(Verdict.Refused.class);
-        return (Verdict.Refused) verdict;
+    private static LimitDecision.Refused refused(LimitDecision verdict) {
+        assertThat(verdict).isInstanceOf(LimitDecision.Refused.class);
+        return (LimitDecision.Refused) verdict;
     }
 
-    private Moment now() {
-        return new Moment(millis, millis);
+    private ClockReading now() {
+        return new ClockReading(millis, millis);
     }
 }

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.FakeLog;
 import coop.sahkar.coordinator.state.Command.SetAccess;
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Tier;
 import coop.sahkar.proto.PoolClock;
 import java.util.Map;
@@ -23,21 +23,22 @@ class ClockJumpTest {
     private final AtomicLong passed = new AtomicLong();
     private final PoolClock clock = new PoolClock(set::get, passed::get);
     private final FakeLog log = new FakeLog();
-    private final LocalAllowances allowances =
-            new LocalAllowances(log, clock::monotonicMillis, clock::earliestUnixMillis);
+    private final LocalAccountLimiter allowances =
+            new LocalAccountLimiter(log, clock::monotonicMillis, clock::earliestUnixMillis);
     private int last;
 
     @BeforeEach
     void twoAMinuteAndAHundredTokensADay() {
-        Tier tier = new Tier(Access.ANONYMOUS, 2, 0, 100, 0, 0);
-        log.propose(new SetAccess(new Access(true, new TreeMap<>(Map.of(tier.name(), tier)))));
+        Tier tier = new Tier(AccessPolicy.ANONYMOUS, 2, 0, 100, 0, 0);
+        log.propose(
+                new SetAccess(new AccessPolicy(true, new TreeMap<>(Map.of(tier.name(), tier)))));
     }
 
-    private Verdict take() {
+    private LimitDecision take() {
         last++;
         String id = Integer.toString(last);
-        Verdict verdict = allowances.decide(new Wish(id, "10.0.0.1", 1, 30));
-        if (verdict instanceof Verdict.Granted) {
+        LimitDecision verdict = allowances.decide(new QuotaRequest(id, "10.0.0.1", 1, 30));
+        if (verdict instanceof LimitDecision.Granted) {
             allowances.settle(new Settlement(id, "10.0.0.1", true, 30));
         }
         return verdict;
@@ -51,20 +52,20 @@ class ClockJumpTest {
     @ParameterizedTest
     @ValueSource(longs = {HOUR, -HOUR})
     void theMinuteAndTheDayGoOn(long jump) {
-        assertThat(take()).isInstanceOf(Verdict.Granted.class);
-        assertThat(take()).isInstanceOf(Verdict.Granted.class);
+        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
+        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
         set.addAndGet(jump);
         assertThat(refused(take()).limit()).isEqualTo(Limit.REQUESTS_PER_MINUTE);
         pass(61_000);
-        assertThat(take()).isInstanceOf(Verdict.Granted.class);
+        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
         assertThat(refused(take()).limit()).isEqualTo(Limit.TOKENS_PER_DAY);
         set.addAndGet(-jump);
         pass(HOUR / 2);
-        assertThat(take()).isInstanceOf(Verdict.Granted.class);
+        assertThat(take()).isInstanceOf(LimitDecision.Granted.class);
     }
 
-    private static Verdict.Refused refused(Verdict verdict) {
-        assertThat(verdict).isInstanceOf(Verdict.Refused.class);
-        return (Verdict.Refused) verdict;
+    private static LimitDecision.Refused refused(LimitDecision verdict) {
+        assertThat(verdict).isInstanceOf(LimitDecision.Refused.class);
+        return (LimitDecision.Refused) verdict;
     }
 }

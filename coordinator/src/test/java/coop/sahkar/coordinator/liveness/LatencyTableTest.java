@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.liveness;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import coop.sahkar.coordinator.liveness.LatencyTable.Way;
+import coop.sahkar.coordinator.liveness.LatencyTable.PathLatency;
 import coop.sahkar.proto.Limits;
 import java.util.Map;
 import java.util.TreeMap;
@@ -16,8 +16,8 @@ class LatencyTableTest {
     @Test
     void oneMeasurementServesBothDirections() {
         report("a", Map.of("b", 700), 0);
-        assertThat(table.way("a", "b", 1)).isEqualTo(new Way(700, true, true));
-        assertThat(table.way("b", "a", 1)).isEqualTo(new Way(700, true, true));
+        assertThat(table.way("a", "b", 1)).isEqualTo(new PathLatency(700, true, true));
+        assertThat(table.way("b", "a", 1)).isEqualTo(new PathLatency(700, true, true));
         report("b", Map.of("a", 900), 1);
         assertThat(table.way("b", "a", 1).micros()).as("its own counts first").isEqualTo(900);
     }
@@ -25,9 +25,9 @@ class LatencyTableTest {
     @Test
     void anUnknownPairIsTheSumOfWhatBothUsuallyMeasure() {
         report("a", Map.of("x", 100, "y", 300, "z", 5_000), 0);
-        assertThat(table.way("a", "b", 0)).isEqualTo(new Way(300 + UNKNOWN, false, true));
+        assertThat(table.way("a", "b", 0)).isEqualTo(new PathLatency(300 + UNKNOWN, false, true));
         report("b", Map.of("x", 40), 0);
-        assertThat(table.way("a", "b", 0)).isEqualTo(new Way(340, false, true));
+        assertThat(table.way("a", "b", 0)).isEqualTo(new PathLatency(340, false, true));
         assertThat(table.way("c", "d", 0).micros()).isEqualTo(2L * UNKNOWN);
     }
 

@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.liveness;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
@@ -20,34 +20,34 @@ class LeaseTableTest {
 
     @Test
     void awaitsWorkersForOneLeaseAfterTheStart() {
-        assertThat(at(1000 + LEASE - 1).standing()).isEqualTo(Standing.AWAITED);
-        assertThat(at(1000 + LEASE).standing()).isEqualTo(Standing.GONE);
+        assertThat(at(1000 + LEASE - 1).standing()).isEqualTo(State.AWAITED);
+        assertThat(at(1000 + LEASE).standing()).isEqualTo(State.GONE);
     }
 
     @Test
     void aWorkerIsHereWhileItReportsAndGoneWhenItsLeaseRunsOut() {
         long stream = table.attached("w", 2000);
-        assertThat(at(2000 + LEASE - 1).standing()).isEqualTo(Standing.HERE);
+        assertThat(at(2000 + LEASE - 1).standing()).isEqualTo(State.HERE);
         assertThat(table.reported("w", stream, 1, List.of(serving()), 5000)).isTrue();
         assertThat(table.reported("w", stream, 1, List.of(serving()), 5001)).isFalse();
         assertThat(at(5001 + LEASE - 1).shards()).containsExactly(serving());
-        assertThat(at(5001 + LEASE).standing()).isEqualTo(Standing.GONE);
+        assertThat(at(5001 + LEASE).standing()).isEqualTo(State.GONE);
         assertThat(at(5001 + LEASE).shards()).isEmpty();
     }
 
     @Test
     void theTimeoutFactorStretchesOnlyTheLeaseOfAnAttachedWorker() {
         LeaseTable stretched = new LeaseTable(0, 100);
-        LongFunction<Standing> at = now -> stretched.presence("w", LEASE, GRACE, now).standing();
-        assertThat(at.apply(LEASE - 1)).isEqualTo(Standing.AWAITED);
-        assertThat(at.apply(LEASE)).isEqualTo(Standing.GONE);
+        LongFunction<State> at = now -> stretched.presence("w", LEASE, GRACE, now).standing();
+        assertThat(at.apply(LEASE - 1)).isEqualTo(State.AWAITED);
+        assertThat(at.apply(LEASE)).isEqualTo(State.GONE);
         stretched.attached("w", LEASE);
-        assertThat(at.apply(101L * LEASE - 1)).isEqualTo(Standing.HERE);
-        assertThat(at.apply(101L * LEASE)).isEqualTo(Standing.GONE);
+        assertThat(at.apply(101L * LEASE - 1)).isEqualTo(State.HERE);
+        assertThat(at.apply(101L * LEASE)).isEqualTo(State.GONE);
         long now = 102L * LEASE;
         stretched.ended("w", stretched.attached("w", now), now);
-        assertThat(at.apply(now + GRACE - 1)).isEqualTo(Standing.BROKEN_OFF);
-        assertThat(at.apply(now + GRACE)).isEqualTo(Standing.GONE);
+        assertThat(at.apply(now + GRACE - 1)).isEqualTo(State.BROKEN_OFF);
+        assertThat(at.apply(now + GRACE)).isEqualTo(State.GONE);
     }
 
     @Test
@@ -55,11 +55,11 @@ class LeaseTableTest {
         long stream = table.attached("w", 2000);
         table.reported("w", stream, 1, List.of(serving()), 2000);
         table.ended("w", stream, 2500);
-        assertThat(at(2500).standing()).isEqualTo(Standing.BROKEN_OFF);
+        assertThat(at(2500).standing()).isEqualTo(State.BROKEN_OFF);
         assertThat(at(2500).shards()).isEmpty();
-        assertThat(at(2500 + GRACE).standing()).isEqualTo(Standing.GONE);
+        assertThat(at(2500 + GRACE).standing()).isEqualTo(State.GONE);
         table.attached("w", 9000);
-        assertThat(at(9000).standing()).isEqualTo(Standing.HERE);
+        assertThat(at(9000).standing()).isEqualTo(State.HERE);
     }
 
     @Test
@@ -67,12 +67,12 @@ class LeaseTableTest {
         long stream = table.attached("w", 2000);
         table.reported("w", stream, 1, List.of(serving()), 2000);
         table.left("w", stream);
-        assertThat(at(2000).standing()).isEqualTo(Standing.LEAVING);
+        assertThat(at(2000).standing()).isEqualTo(State.LEAVING);
         assertThat(at(2000).keepsItsPlace()).isFalse();
         assertThat(table.reported("w", stream, 1, List.of(serving()), 2100)).isTrue();
         assertThat(at(2100).shards()).containsExactly(serving());
         table.ended("w", stream, 2200);
-        assertThat(at(2200).standing()).isEqualTo(Standing.GONE);
+        assertThat(at(2200).standing()).isEqualTo(State.GONE);
         assertThat(at(2200).shards()).isEmpty();
     }
 
@@ -81,10 +81,10 @@ class LeaseTableTest {
         table.ended("w", table.attached("w", 2000), 2000);
         table.attached("new", 2000);
         assertThat(table.presence(List.of(), LEASE, GRACE, 2000)).isEmpty();
-        assertThat(at(2000).standing()).as("as one never heard of").isEqualTo(Standing.AWAITED);
+        assertThat(at(2000).standing()).as("as one never heard of").isEqualTo(State.AWAITED);
         assertThat(table.presence(List.of("new"), LEASE, GRACE, 2000).values())
                 .extracting(WorkerPresence::standing)
-                .containsExactly(Standing.HERE);
+                .containsExactly(State.HERE);
     }
 
     @Test
@@ -94,7 +94,7 @@ class LeaseTableTest {
         table.ended("w", old, 2200);
         table.left("w", old);
         assertThat(table.reported("w", old, 9, List.of(serving()), 2300)).isFalse();
-        assertThat(at(2300).standing()).isEqualTo(Standing.HERE);
+        assertThat(at(2300).standing()).isEqualTo(State.HERE);
         assertThat(at(2300).shards()).isEmpty();
         assertThat(table.reported("w", fresh, 1, List.of(serving()), 2400)).isTrue();
     }
@@ -104,13 +104,13 @@ class LeaseTableTest {
         long stream = table.attached("w", 2000);
         table.drawn(ticket(1, 1, 100), 2000);
         table.drawn(ticket(2, 1, 50), 2200);
-        assertThat(unreported(2200)).isEqualTo(new Unreported(2, 150));
+        assertThat(unreported(2200)).isEqualTo(new UnreportedLoad(2, 150));
         table.reported("w", stream, 1, List.of(serving()), 2000 + Reservations.SETTLE_MILLIS);
         assertThat(unreported(2300))
                 .as("the second may not be in it")
-                .isEqualTo(new Unreported(1, 50));
+                .isEqualTo(new UnreportedLoad(1, 50));
         table.reported("w", stream, 1, List.of(serving()), 3300);
-        assertThat(unreported(3300)).isEqualTo(Unreported.NONE);
+        assertThat(unreported(3300)).isEqualTo(UnreportedLoad.NONE);
     }
 
     @Test
@@ -119,14 +119,14 @@ class LeaseTableTest {
         table.drawn(ticket(1, 1, 100), 2000);
         table.drawn(ticket(2, 1, 50), 2000);
         table.released(ticket(1, 1, 100));
-        assertThat(unreported(2000)).isEqualTo(new Unreported(1, 50));
+        assertThat(unreported(2000)).isEqualTo(new UnreportedLoad(1, 50));
         table.reported("w", stream, 1, List.of(serving()), 3000);
         table.released(ticket(2, 1, 50));
         assertThat(unreported(3000))
                 .as("the report still counts it")
-                .isEqualTo(new Unreported(-1, -50));
+                .isEqualTo(new UnreportedLoad(-1, -50));
         table.reported("w", stream, 1, List.of(serving()), 4000);
-        assertThat(unreported(4000)).isEqualTo(Unreported.NONE);
+        assertThat(unreported(4000)).isEqualTo(UnreportedLoad.NONE);
     }
 
     @Test
@@ -135,7 +135,7 @@ class LeaseTableTest {
         table.drawn(ticket(1, 1, 100), 2000);
         table.drawn(ticket(1, 2, 100), 2100);
         table.released(ticket(1, 1, 100));
-        assertThat(unreported(2100)).isEqualTo(new Unreported(1, 100));
+        assertThat(unreported(2100)).isEqualTo(new UnreportedLoad(1, 100));
         assertThat(table.held("w", new SessionId(1, 1), serving().key())).isEqualTo(100);
         table.released(ticket(1, 2, 100));
         assertThat(table.held("w", new SessionId(1, 1), serving().key())).isZero();
@@ -164,7 +164,7 @@ class LeaseTableTest {
         assertThat(table.reported("w", stream, 1, List.of(serving()), 2400)).isTrue();
     }
 
-    private Unreported unreported(long nowMillis) {
+    private UnreportedLoad unreported(long nowMillis) {
         return at(nowMillis).unreported(serving());
     }
 
@@ -198,10 +198,10 @@ class LeaseTableTest {
                         Long.MAX_VALUE,
                         1);
         table.rerouted(first, elsewhere, 2100);
-        assertThat(unreported(2100)).isEqualTo(Unreported.NONE);
+        assertThat(unreported(2100)).isEqualTo(UnreportedLoad.NONE);
         table.rerouted(elsewhere, ticket(1, 3, 100), 2200);
         table.rerouted(ticket(1, 3, 100), ticket(1, 4, 100), 2200);
-        assertThat(unreported(2200)).as("kept stages").isEqualTo(new Unreported(1, 100));
+        assertThat(unreported(2200)).as("kept stages").isEqualTo(new UnreportedLoad(1, 100));
     }
 
     private WorkerPresence at(long nowMillis) {
@@ -244,6 +244,6 @@ class LeaseTableTest {
                 0,
                 0,
                 0,
-                ShardStatus.Pace.UNKNOWN);
+                ShardStatus.TokenTimings.UNKNOWN);
     }
 }

@@ -18,10 +18,10 @@ final class Exhaustive {
     /** In a chain a shard is its worker's number times this, and its place among its shards. */
     private static final int SHARDS = 16;
 
-    private final PlanView view;
+    private final PlanInput view;
     private final List<List<List<AssignedShard>>> options = new ArrayList<>();
 
-    Exhaustive(PlanView view) {
+    Exhaustive(PlanInput view) {
         this.view = view;
         view.workers().forEach(worker -> options.add(options(worker)));
     }
@@ -48,7 +48,7 @@ final class Exhaustive {
 
     private long bytes(List<AssignedShard> shards) {
         return shards.stream()
-                .mapToLong(s -> new Costs(model(s).footprint()).bytes(s.span(), s.kvCells()))
+                .mapToLong(s -> new SpanCosts(model(s).footprint()).bytes(s.span(), s.kvCells()))
                 .sum();
     }
 
@@ -139,8 +139,8 @@ final class Exhaustive {
 
     private double seconds(List<List<AssignedShard>> placement, int shard) {
         AssignedShard used = placement.get(shard / SHARDS).get(shard % SHARDS);
-        Load load = new Load(view.workers().get(shard / SHARDS), 0);
-        return new Costs(model(used).footprint()).nanos(used.span(), load) / 1e9;
+        WorkerAllocation load = new WorkerAllocation(view.workers().get(shard / SHARDS), 0);
+        return new SpanCosts(model(used).footprint()).nanos(used.span(), load) / 1e9;
     }
 
     /** Models that have a chain whichever worker goes. */
@@ -181,7 +181,7 @@ final class Exhaustive {
             List<AssignedShard> had = view.current().of(view.workers().get(w).id());
             for (AssignedShard shard : placement.get(w)) {
                 if (!had.contains(shard)) {
-                    bytes += new Costs(model(shard).footprint()).weightBytes(shard.span());
+                    bytes += new SpanCosts(model(shard).footprint()).weightBytes(shard.span());
                 }
             }
         }

@@ -132,7 +132,7 @@ class LeaversTest {
     }
 
     private static Plan plan(Placement current, List<PlanWorker> workers, PlanWorker leaver) {
-        return Planner.plan(new PlanView(workers, List.of(leaver), List.of(SIX), current, KV, KV));
+        return Planner.plan(new PlanInput(workers, List.of(leaver), List.of(SIX), current, KV, KV));
     }
 
     private static PlanWorker idle(String id) {
@@ -150,7 +150,7 @@ class LeaversTest {
 
     /** For two blocks, not for three. */
     private static long room() {
-        return new Costs(SIX.footprint()).bytes(new Span(4, 6), KV) + 10_000;
+        return new SpanCosts(SIX.footprint()).bytes(new Span(4, 6), KV) + 10_000;
     }
 
     private static AssignedShard shard(int first) {

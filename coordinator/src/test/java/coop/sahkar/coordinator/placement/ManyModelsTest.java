@@ -54,7 +54,7 @@ class ManyModelsTest {
             List<PlanWorker> serving = PlannerTest.serving(placement, workers);
             Plan plan =
                     Planner.plan(
-                            new PlanView(
+                            new PlanInput(
                                     serving, models, placement, KV_POSITIONS, MIN_KV_POSITIONS));
             PlanRules.check(plan, models, workers);
             if (plan.assignments().equals(placement.assignments())) {

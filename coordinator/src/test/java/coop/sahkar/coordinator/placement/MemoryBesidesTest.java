@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.placement;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.liveness.CardMemory;
+import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.LlamaRelease;
@@ -18,13 +18,13 @@ class MemoryBesidesTest {
     private static final Span WHOLE = new Span(0, 6);
     private static final PlanModel SIX = PlannerTest.model("six", 6, 0, 1);
     private static final PlanModel IN_TWO = PlannerTest.model("six", 6, 2, 1);
-    private static final Costs COSTS = new Costs(SIX.footprint());
+    private static final SpanCosts COSTS = new SpanCosts(SIX.footprint());
 
     @Test
     void aGraphicsCardsMemoryCounts() {
         PlanWorker small = PlannerTest.worker("a", COSTS.bytes(WHOLE, KV) / 2, SPEED);
         assertThat(plan(SIX, small).shortfalls()).containsOnlyKeys(SIX.id());
-        PlanWorker withCard = small.on(new CardMemory(COSTS.bytes(WHOLE, KV), 10 * SPEED));
+        PlanWorker withCard = small.on(new GpuMemory(COSTS.bytes(WHOLE, KV), 10 * SPEED));
         assertThat(plan(SIX, withCard).shortfalls()).isEmpty();
     }
 
@@ -33,7 +33,7 @@ class MemoryBesidesTest {
         long blocks = COSTS.weightBytes(new Span(1, 3));
         PlanWorker withCard =
                 PlannerTest.worker("a", 100 * SPEED, SPEED / 4)
-                        .on(new CardMemory(blocks * 5 / 4, 40 * SPEED));
+                        .on(new GpuMemory(blocks * 5 / 4, 40 * SPEED));
         PlanWorker plain = PlannerTest.worker("b", 100 * SPEED, 4 * SPEED);
         Plan plan = plan(IN_TWO, withCard, plain);
         assertThat(plan.assignments().values())
@@ -50,7 +50,7 @@ class MemoryBesidesTest {
         PlanWorker other = PlannerTest.worker("b", 100 * SPEED, SPEED);
         Plan plan =
                 Planner.plan(
-                        new PlanView(
+                        new PlanInput(
                                 List.of(away, other),
                                 List.of(SIX),
                                 new Placement(1, 0, placed),
@@ -78,7 +78,7 @@ class MemoryBesidesTest {
 
     private static Plan plan(PlanModel model, PlanWorker... workers) {
         return Planner.plan(
-                new PlanView(List.of(workers), List.of(model), Placement.EMPTY, KV, KV));
+                new PlanInput(List.of(workers), List.of(model), Placement.EMPTY, KV, KV));
     }
 
     private static String head(Plan plan) {

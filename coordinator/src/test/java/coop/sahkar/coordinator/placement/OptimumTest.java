@@ -44,7 +44,7 @@ class OptimumTest {
     @CsvSource({"1,2,5", "1,3,4", "1,4,3", "2,2,3", "2,3,2"})
     void servesNearlyWhatTheBestPlacementServes(int models, int workers, int units) {
         for (int seed = 0; seed < SEEDS; seed++) {
-            PlanView view = pool(new Random(seed * 31L + workers), models, workers, units);
+            PlanInput view = pool(new Random(seed * 31L + workers), models, workers, units);
             Exhaustive all = new Exhaustive(view);
             // By number of models that outlive any loss: the most that is served.
             double[] best = new double[models + 1];
@@ -84,12 +84,12 @@ class OptimumTest {
         long must = 0;
         for (int seed = 0; seed < SEEDS; seed++) {
             Random random = new Random(seed * 31L + workers);
-            PlanView before = pool(random, models, workers, units);
+            PlanInput before = pool(random, models, workers, units);
             Plan standing = Planner.plan(before);
             if (!standing.shortfalls().isEmpty()) {
                 continue;
             }
-            PlanView after = without(before, standing, random.nextInt(workers));
+            PlanInput after = without(before, standing, random.nextInt(workers));
             Exhaustive all = new Exhaustive(after);
             long[] steps = {0};
             Plan plan = atRest(after, steps);
@@ -119,8 +119,8 @@ class OptimumTest {
      *
      * @param moved to which all that is fetched on the way is added
      */
-    private static Plan atRest(PlanView begun, long[] moved) {
-        PlanView view = begun;
+    private static Plan atRest(PlanInput begun, long[] moved) {
+        PlanInput view = begun;
         for (int step = 0; step < MOST_STEPS; step++) {
             Plan plan = Planner.plan(view);
             if (plan.assignments().equals(view.current().assignments())) {
@@ -131,29 +131,29 @@ class OptimumTest {
             Placement placement = new Placement(1, 0, new TreeMap<>(plan.assignments()));
             List<PlanWorker> workers =
                     view.workers().stream().map(w -> w.serving(placement.of(w.id()))).toList();
-            view = new PlanView(workers, view.models(), placement, KV, KV);
+            view = new PlanInput(workers, view.models(), placement, KV, KV);
         }
         throw new AssertionError("does not come to rest: " + view);
     }
 
     /** The pool when a worker has gone and all others serve what they were given. */
-    private static PlanView without(PlanView view, Plan plan, int gone) {
+    private static PlanInput without(PlanInput view, Plan plan, int gone) {
         List<PlanWorker> left = new ArrayList<>();
         for (PlanWorker worker : view.workers()) {
             left.add(worker.serving(plan.assignments().getOrDefault(worker.id(), List.of())));
         }
         left.remove(gone);
         Placement placement = new Placement(1, 0, new TreeMap<>(plan.assignments()));
-        return new PlanView(left, view.models(), placement, KV, KV);
+        return new PlanInput(left, view.models(), placement, KV, KV);
     }
 
-    private static PlanView pool(Random random, int models, int workers, int units) {
+    private static PlanInput pool(Random random, int models, int workers, int units) {
         List<PlanModel> some = new ArrayList<>();
         long all = 0;
         for (int m = 0; m < models; m++) {
             PlanModel model = model(random, m, units);
             some.add(model);
-            all += new Costs(model.footprint()).bytes(new coop.sahkar.proto.Span(0, units), KV);
+            all += new SpanCosts(model.footprint()).bytes(new coop.sahkar.proto.Span(0, units), KV);
         }
         List<PlanWorker> many = new ArrayList<>();
         for (int w = 0; w < workers; w++) {
@@ -161,7 +161,7 @@ class OptimumTest {
             long speed = 200 * MB + random.nextLong(2000 * MB);
             many.add(new PlanWorker("w" + w, memory, speed, LlamaRelease.B4916));
         }
-        return new PlanView(many, some, Placement.EMPTY, KV, KV);
+        return new PlanInput(many, some, Placement.EMPTY, KV, KV);
     }
 
     private static PlanModel model(Random random, int number, int units) {

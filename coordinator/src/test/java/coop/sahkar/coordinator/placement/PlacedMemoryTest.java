@@ -32,7 +32,7 @@ class PlacedMemoryTest {
                         new Placement(1, 0, placed),
                         new TreeMap<>(),
                         List.of());
-        Costs costs = new Costs(model.footprint());
+        SpanCosts costs = new SpanCosts(model.footprint());
         assertThat(PlacedMemory.byModel(state))
                 .containsExactly(
                         Map.entry(model.id(), costs.bytes(head, 1024) + costs.bytes(tail, 1024)));

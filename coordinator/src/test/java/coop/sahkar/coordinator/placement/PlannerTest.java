@@ -3,7 +3,7 @@ package coop.sahkar.coordinator.placement;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
-import coop.sahkar.coordinator.liveness.CardMemory;
+import coop.sahkar.coordinator.liveness.GpuMemory;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Footprints;
 import coop.sahkar.coordinator.state.Placement;
@@ -72,7 +72,7 @@ class PlannerTest {
 
     @Test
     void splitsWhatOneWorkerCannotHold() {
-        long half = new Costs(SIX.footprint()).bytes(new Span(3, 6), KV);
+        long half = new SpanCosts(SIX.footprint()).bytes(new Span(3, 6), KV);
         List<PlanWorker> workers = List.of(worker("a", half, MB), worker("b", half, MB));
         assertThat(spans(plan(Placement.EMPTY, List.of(SIX), workers)))
                 .containsExactly("a [0, 3)", "b [3, 6)");
@@ -80,7 +80,7 @@ class PlannerTest {
 
     @Test
     void halvesTheKvCacheBeforeItGivesUp() {
-        long tight = new Costs(SIX.footprint()).bytes(new Span(0, 6), KV / 2);
+        long tight = new SpanCosts(SIX.footprint()).bytes(new Span(0, 6), KV / 2);
         Plan plan = plan(Placement.EMPTY, List.of(SIX), List.of(worker("a", tight, MB)));
         assertThat(plan.assignments().get("a"))
                 .containsExactly(new AssignedShard(SIX.id(), new Span(0, 6), KV / 2));
@@ -150,7 +150,7 @@ class PlannerTest {
     /** Whether what serves and stays outlives the loss of any worker. */
     private static boolean outlivesLoss(
             List<PlanModel> models, List<PlanWorker> serving, Placement next) {
-        PlanView view = new PlanView(serving, models, next, KV, KV);
+        PlanInput view = new PlanInput(serving, models, next, KV, KV);
         List<List<AssignedShard>> stays = new ArrayList<>();
         for (PlanWorker worker : serving) {
             List<AssignedShard> both = new ArrayList<>(worker.serving());
@@ -162,7 +162,7 @@ class PlannerTest {
 
     @Test
     void aSmallDiskCostsItsOwnWorkerASmallerPart() {
-        long disk = new Costs(SIX.footprint()).weightBytes(new Span(0, 1));
+        long disk = new SpanCosts(SIX.footprint()).weightBytes(new Span(0, 1));
         PlanWorker small =
                 new PlanWorker(
                         "a",
@@ -175,7 +175,7 @@ class PlannerTest {
                         false,
                         List.of(),
                         disk,
-                        CardMemory.NONE);
+                        GpuMemory.NONE);
         Plan plan =
                 plan(
                         Placement.EMPTY,
@@ -300,7 +300,7 @@ class PlannerTest {
     @Test
     void takesNoChainForOneInWhichAWorkerStandsTwice() {
         List<PlanModel> models = List.of(model("six", 6, 2, 1));
-        Costs costs = new Costs(SIX.footprint());
+        SpanCosts costs = new SpanCosts(SIX.footprint());
         long room = 2 * costs.bytes(new Span(2, 4), KV) + costs.bytes(new Span(0, 6), KV) / 10;
         List<PlanWorker> two = List.of(worker("a", room, MB), worker("b", room, MB));
         TreeMap<String, List<AssignedShard>> twice = new TreeMap<>();
@@ -405,9 +405,9 @@ class PlannerTest {
     void takesTheRoomOfSecondCopiesForAModelOfWhichAPartIsLost() {
         PlanModel small = model("small", 1, 0, 1);
         PlanModel six = model("six", 6, 3, 1);
-        Costs costs = new Costs(six.footprint());
+        SpanCosts costs = new SpanCosts(six.footprint());
         long whole = costs.bytes(new Span(0, 6), KV);
-        long copy = new Costs(small.footprint()).bytes(new Span(0, 1), KV);
+        long copy = new SpanCosts(small.footprint()).bytes(new Span(0, 1), KV);
         List<PlanWorker> workers =
                 List.of(
                         worker("a", costs.bytes(new Span(1, 6), KV), MB),
@@ -426,7 +426,7 @@ class PlannerTest {
 
     @Test
     void placesOlderModelsFirst() {
-        long one = new Costs(SIX.footprint()).bytes(new Span(0, 6), KV) + 100;
+        long one = new SpanCosts(SIX.footprint()).bytes(new Span(0, 6), KV) + 100;
         Plan plan =
                 plan(
                         Placement.EMPTY,
@@ -439,12 +439,12 @@ class PlannerTest {
     }
 
     static Plan plan(Placement current, List<PlanModel> models, List<PlanWorker> workers) {
-        return Planner.plan(new PlanView(workers, models, current, KV, 64));
+        return Planner.plan(new PlanInput(workers, models, current, KV, 64));
     }
 
     /** With no room to make KV caches smaller. */
     private static Plan rigid(Placement current, List<PlanModel> models, List<PlanWorker> workers) {
-        return Planner.plan(new PlanView(workers, models, current, KV, KV));
+        return Planner.plan(new PlanInput(workers, models, current, KV, KV));
     }
 
     static Placement adopted(Plan plan) {
@@ -473,7 +473,7 @@ class PlannerTest {
     }
 
     private static List<PlanWorker> tight(String... ids) {
-        long third = new Costs(SIX.footprint()).bytes(new Span(4, 6), KV) + 10_000;
+        long third = new SpanCosts(SIX.footprint()).bytes(new Span(4, 6), KV) + 10_000;
         return List.of(ids).stream().map(id -> worker(id, third, MB)).toList();
     }
 

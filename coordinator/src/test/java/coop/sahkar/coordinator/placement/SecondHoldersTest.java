@@ -121,7 +121,7 @@ class SecondHoldersTest {
     }
 
     private static Plan plan(PlanModel model, List<PlanWorker> workers, Placement current) {
-        return Planner.plan(new PlanView(workers, List.of(model), current, 16_384, 256));
+        return Planner.plan(new PlanInput(workers, List.of(model), current, 16_384, 256));
     }
 
     private static SortedMap<Span, SortedSet<String>> holders(Plan plan) {

@@ -106,8 +106,8 @@ class ThreeNodesTest {
         }
         assertThatThrownBy(() -> register("w2", "c1")).isInstanceOf(LogUnavailableException.class);
         assertThatThrownBy(() -> node("c1").latest()).isInstanceOf(LogUnavailableException.class);
-        time.jump(Duration.ofMillis(Proposals.MOST_MILLIS));
-        assertThat(node("c1").ageMillis()).isEqualTo(Proposals.MOST_MILLIS);
+        time.jump(Duration.ofMillis(CommandSubmitter.MOST_MILLIS));
+        assertThat(node("c1").ageMillis()).isEqualTo(CommandSubmitter.MOST_MILLIS);
         nodes.put("c2", start(addresses.get(1)));
         await().ignoreExceptions()
                 .untilAsserted(() -> {

@@ -19,7 +19,7 @@ class TunnelTest {
     private final FakeEnd worker = new FakeEnd();
     private final Tunnel tunnel = new Tunnel("w", caller, desk);
 
-    private static final class FakeDesk implements Tunnel.Desk {
+    private static final class FakeDesk implements Tunnel.Context {
         final Queue<Runnable> later = new ArrayDeque<>();
         long nanos;
         long wait;

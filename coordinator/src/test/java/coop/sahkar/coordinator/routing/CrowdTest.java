@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.LeaseTable;
 import coop.sahkar.coordinator.liveness.ShardStatus;
-import coop.sahkar.coordinator.liveness.ShardStatus.Pace;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
@@ -62,14 +62,20 @@ class CrowdTest {
     /** Its workers have other parts, too, which hold nothing of it. */
     @Test
     void aChatGoesOnInThePartsThatHoldIt() {
-        List<Holder> one =
-                List.of(new Holder("a", FRONT), new Holder("b", MIDDLE), new Holder("c", BACK));
-        List<Holder> other =
-                List.of(new Holder("c", FRONT), new Holder("a", MIDDLE), new Holder("b", BACK));
+        List<PreferredStage> one =
+                List.of(
+                        new PreferredStage("a", FRONT),
+                        new PreferredStage("b", MIDDLE),
+                        new PreferredStage("c", BACK));
+        List<PreferredStage> other =
+                List.of(
+                        new PreferredStage("c", FRONT),
+                        new PreferredStage("a", MIDDLE),
+                        new PreferredStage("b", BACK));
         for (int seed = 0; seed < SESSIONS; seed++) {
-            for (List<Holder> held : List.of(one, other)) {
+            for (List<PreferredStage> held : List.of(one, other)) {
                 assertThat(route(seed, held))
-                        .extracting(stage -> new Holder(stage.workerId(), stage.span()))
+                        .extracting(stage -> new PreferredStage(stage.workerId(), stage.span()))
                         .isEqualTo(held);
             }
         }
@@ -82,7 +88,7 @@ class CrowdTest {
     }
 
     private ShardStatus shard(Span span) {
-        Pace pace = new Pace(5_000, 0, 0, 0);
+        TokenTimings pace = new TokenTimings(5_000, 0, 0, 0);
         return new ShardStatus(
                 model.id(), span, Phase.SERVING, 0, 0, "", 4096, 0, 0, 0, 0, 0, pace);
     }
@@ -100,7 +106,7 @@ class CrowdTest {
         return heads;
     }
 
-    private List<RouteStage> route(int seed, List<Holder> prefer) {
+    private List<RouteStage> route(int seed, List<PreferredStage> prefer) {
         SortedMap<String, ModelRecord> models = new TreeMap<>();
         models.put(model.id(), model);
         Placement placement = new Placement(1, 0, new TreeMap<>());
@@ -109,8 +115,9 @@ class CrowdTest {
                         Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());
         SortedMap<String, WorkerPresence> presence =
                 table.presence(workers.keySet(), 10_000, 1_000, seed);
-        RouteTerms terms = RouteTerms.of(POSITIONS, prefer, RouteWish.KEPT_STAGE_MICROS, seed);
-        return Router.route(6, Offers.of(state, model, presence), terms, Distances.NONE)
+        RouteCriteria terms =
+                RouteCriteria.of(POSITIONS, prefer, RouteQuery.KEPT_STAGE_MICROS, seed);
+        return Router.route(6, StageOffers.of(state, model, presence), terms, LinkCosts.NONE)
                 .orElseThrow()
                 .stages()
                 .stream()

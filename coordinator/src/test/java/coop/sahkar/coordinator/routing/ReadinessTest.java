@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.liveness.ShardStatus;
-import coop.sahkar.coordinator.liveness.ShardStatus.Pace;
 import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
 import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
 import coop.sahkar.coordinator.state.ModelRecord;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.coordinator.state.PoolState;
@@ -30,13 +30,24 @@ class ReadinessTest {
         List<ShardStatus> shards = Arrays.stream(spans).map(this::shard).toList();
         workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
         presence.put(
-                id,
-                new WorkerPresence(id, Standing.HERE, 1, shards, 1, Map.of(), Reach.DIRECT, ""));
+                id, new WorkerPresence(id, State.HERE, 1, shards, 1, Map.of(), Reach.DIRECT, ""));
     }
 
     private ShardStatus shard(Span span) {
         return new ShardStatus(
-                model.id(), span, Phase.SERVING, 0, 0, "", 512, 0, 0, 0, 0, 0, Pace.UNKNOWN);
+                model.id(),
+                span,
+                Phase.SERVING,
+                0,
+                0,
+                "",
+                512,
+                0,
+                0,
+                0,
+                0,
+                0,
+                TokenTimings.UNKNOWN);
     }
 
     private Readiness look() {

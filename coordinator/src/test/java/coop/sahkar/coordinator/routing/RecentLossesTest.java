@@ -42,8 +42,8 @@ class RecentLossesTest {
         return Router.route(
                         6,
                         List.of(offers),
-                        RouteTerms.room(10),
-                        losses.over(Distances.NONE, nowMillis))
+                        RouteCriteria.room(10),
+                        losses.over(LinkCosts.NONE, nowMillis))
                 .map(route -> route.stages().stream().map(StageOffer::workerId).toList())
                 .map(names -> String.join(" ", names))
                 .orElse("none");

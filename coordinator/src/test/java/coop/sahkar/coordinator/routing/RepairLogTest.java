@@ -2,7 +2,7 @@ package coop.sahkar.coordinator.routing;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.coordinator.routing.RepairLog.Stage;
+import coop.sahkar.coordinator.routing.RepairLog.Status;
 import coop.sahkar.proto.SessionId;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -23,7 +23,7 @@ class RepairLogTest {
         assertThat(view.running()).isZero();
         assertThat(view.finished()).isEqualTo(1);
         RepairLog.Entry entry = view.last().getFirst();
-        assertThat(entry.stage()).isEqualTo(Stage.FINISHED);
+        assertThat(entry.stage()).isEqualTo(Status.FINISHED);
         assertThat(entry.agoMillis()).isEqualTo(40);
         assertThat(entry.lost()).containsExactly("w");
     }

@@ -17,7 +17,7 @@ class RouterSearchTest {
     private static final int BLOCKS = 6;
 
     /** One pool with its distances. */
-    private record Pool(List<StageOffer> offers, RouteTerms terms, Distances distances) {
+    private record Pool(List<StageOffer> offers, RouteCriteria terms, LinkCosts distances) {
         Optional<Router.Route> route() {
             return Router.route(BLOCKS, offers, terms, distances);
         }
@@ -80,7 +80,7 @@ class RouterSearchTest {
                             random.nextInt(64)));
         }
         TreeMap<String, Long> ways = new TreeMap<>();
-        Distances distances =
+        LinkCosts distances =
                 (from, to) ->
                         ways.computeIfAbsent(
                                 from.workerId() + " " + to.workerId(),
@@ -88,11 +88,12 @@ class RouterSearchTest {
         for (StageOffer from : offers) {
             offers.forEach(to -> distances.micros(from, to));
         }
-        List<Holder> prefer =
+        List<PreferredStage> prefer =
                 random.nextBoolean()
-                        ? List.of(new Holder("w1", null), new Holder("w3", null))
+                        ? List.of(new PreferredStage("w1", null), new PreferredStage("w3", null))
                         : List.of();
-        return new Pool(offers, RouteTerms.of(300, prefer, 15_000, random.nextLong()), distances);
+        return new Pool(
+                offers, RouteCriteria.of(300, prefer, 15_000, random.nextLong()), distances);
     }
 
     private static OptionalLong best(Pool pool, List<StageOffer> chain) {
@@ -122,7 +123,7 @@ class RouterSearchTest {
     private static long cost(Pool pool, List<StageOffer> chain) {
         long cost = 0;
         for (int i = 0; i < chain.size(); i++) {
-            cost += StagePrice.micros(chain.get(i), pool.terms());
+            cost += StageCost.micros(chain.get(i), pool.terms());
             if (chain.size() > 1) {
                 cost += pool.distances().micros(chain.get(i), chain.get((i + 1) % chain.size()));
             }

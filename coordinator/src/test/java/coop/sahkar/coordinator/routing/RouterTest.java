@@ -79,9 +79,10 @@ class RouterTest {
                 .isEqualTo("h far");
     }
 
-    private static String through(List<StageOffer> offers, Distances distances) {
+    private static String through(List<StageOffer> offers, LinkCosts distances) {
         return names(
-                Router.route(4, offers, RouteTerms.room(1), distances).map(Router.Route::stages));
+                Router.route(4, offers, RouteCriteria.room(1), distances)
+                        .map(Router.Route::stages));
     }
 
     private static long way(StageOffer from, StageOffer to, String... shortWays) {
@@ -108,8 +109,9 @@ class RouterTest {
     }
 
     private static String preferring(List<StageOffer> offers, long keptMicros) {
-        RouteTerms terms = RouteTerms.of(1, List.of(new Holder("held", null)), keptMicros, 7);
-        return names(Router.route(4, offers, terms, Distances.NONE).map(Router.Route::stages));
+        RouteCriteria terms =
+                RouteCriteria.of(1, List.of(new PreferredStage("held", null)), keptMicros, 7);
+        return names(Router.route(4, offers, terms, LinkCosts.NONE).map(Router.Route::stages));
     }
 
     @Test
@@ -121,8 +123,8 @@ class RouterTest {
         }
         Map<String, Integer> taken = new TreeMap<>();
         for (int seed = 0; seed < 400; seed++) {
-            RouteTerms terms = RouteTerms.of(1, List.of(), 0, seed);
-            Router.route(4, offers, terms, Distances.NONE)
+            RouteCriteria terms = RouteCriteria.of(1, List.of(), 0, seed);
+            Router.route(4, offers, terms, LinkCosts.NONE)
                     .orElseThrow()
                     .stages()
                     .forEach(stage -> taken.merge(stage.workerId(), 1, Integer::sum));
@@ -136,10 +138,10 @@ class RouterTest {
         StageOffer busy = new StageOffer("b", "b:1", new Span(0, 4), 8_000, 64, 64, 2, 0);
         StageOffer idle = new StageOffer("i", "i:1", new Span(0, 4), 8_000, 64, 64, 0, 0);
         for (int seed = 0; seed < 200; seed++) {
-            RouteTerms terms = RouteTerms.of(1, List.of(), 0, seed);
+            RouteCriteria terms = RouteCriteria.of(1, List.of(), 0, seed);
             assertThat(
                             names(
-                                    Router.route(4, List.of(busy, idle), terms, Distances.NONE)
+                                    Router.route(4, List.of(busy, idle), terms, LinkCosts.NONE)
                                             .map(Router.Route::stages)))
                     .isEqualTo("i");
         }
@@ -163,17 +165,17 @@ class RouterTest {
                             0));
         }
         AtomicLong links = new AtomicLong();
-        Distances distances =
+        LinkCosts distances =
                 (from, to) -> {
                     links.incrementAndGet();
-                    return 500 + StagePrice.noise(from.workerId(), to.span().first());
+                    return 500 + StageCost.noise(from.workerId(), to.span().first());
                 };
-        assertThat(Router.route(80, offers, RouteTerms.room(1), distances)).isPresent();
+        assertThat(Router.route(80, offers, RouteCriteria.room(1), distances)).isPresent();
         // For each head: the links between the cheapest replicas of 16 adjacent stages.
         long maxLinks = 16L * Router.REPLICAS * Router.REPLICAS * Router.REPLICAS;
         for (int seed = 0; seed < 20; seed++) {
             links.set(0);
-            Router.route(80, offers, RouteTerms.of(1, List.of(), 0, seed), distances);
+            Router.route(80, offers, RouteCriteria.of(1, List.of(), 0, seed), distances);
             assertThat(links)
                     .as("links priced with seed %s", seed)
                     .hasValueLessThanOrEqualTo(maxLinks);

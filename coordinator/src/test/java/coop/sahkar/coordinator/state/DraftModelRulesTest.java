@@ -5,8 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.coordinator.Fixtures;
 import coop.sahkar.coordinator.log.ManifestReader;
 import coop.sahkar.coordinator.log.SnapshotCodec;
-import coop.sahkar.coordinator.state.Command.GiveNotice;
 import coop.sahkar.coordinator.state.Command.PublishModel;
+import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.Refusal.Reason;
@@ -47,7 +47,7 @@ class DraftModelRulesTest {
     void itStaysWhateverElseChangesOfTheModel() {
         accept(new SetDraftModel(LARGE.id(), SMALL.id()));
         accept(new PublishModel(LARGE, List.of("http://elsewhere/f"), 2, 99));
-        accept(new GiveNotice(LARGE.id(), 0, Long.MAX_VALUE));
+        accept(new ScheduleWithdrawal(LARGE.id(), 0, Long.MAX_VALUE));
         assertThat(draftOf(LARGE)).isEqualTo(SMALL.id());
     }
 

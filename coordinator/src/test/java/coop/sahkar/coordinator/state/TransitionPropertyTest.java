@@ -18,27 +18,27 @@ import coop.sahkar.coordinator.state.Command.EnrolNode;
 import coop.sahkar.coordinator.state.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.Command.ForgetCoordinator;
 import coop.sahkar.coordinator.state.Command.ForgetWorker;
-import coop.sahkar.coordinator.state.Command.GiveNotice;
 import coop.sahkar.coordinator.state.Command.IssueToken;
-import coop.sahkar.coordinator.state.Command.NoteDayUsage;
 import coop.sahkar.coordinator.state.Command.OpenProposal;
 import coop.sahkar.coordinator.state.Command.PostUsage;
 import coop.sahkar.coordinator.state.Command.PublishModel;
 import coop.sahkar.coordinator.state.Command.PutAccount;
 import coop.sahkar.coordinator.state.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.Command.ReadmitWorker;
+import coop.sahkar.coordinator.state.Command.RecordDayUsage;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.Command.RevokeKey;
 import coop.sahkar.coordinator.state.Command.RevokeNode;
+import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.Command.SetAccess;
 import coop.sahkar.coordinator.state.Command.SetDraftModel;
 import coop.sahkar.coordinator.state.Command.SetPolicy;
 import coop.sahkar.coordinator.state.Command.Setting;
 import coop.sahkar.coordinator.state.Command.WithdrawModel;
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
-import coop.sahkar.governance.DayUsage;
+import coop.sahkar.governance.DailyUsage;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
 import coop.sahkar.governance.Tier;
@@ -175,12 +175,14 @@ class TransitionPropertyTest {
             case 8 -> new AddKey(apiKey(random));
             case 9 -> new RevokeKey("key-" + random.nextInt(30), 1 + random.nextInt(9));
             case 10 -> new SetAccess(access(random));
-            case 11 -> new NoteDayUsage(dayUsage(random));
+            case 11 -> new RecordDayUsage(dayUsage(random));
             case 12, 13 -> new PostUsage(usage(random, state));
             case 14 -> new AnnounceCoordinator(coordinator(random));
             case 15 -> new ForgetCoordinator("c" + random.nextInt(4));
             case 16 -> new RaiseLevel(random.nextInt(FeatureLevel.KNOWN + 2));
-            case 17 -> new GiveNotice(model.id(), random.nextInt(9), 1_000L * random.nextInt(4));
+            case 17 ->
+                    new ScheduleWithdrawal(
+                            model.id(), random.nextInt(9), 1_000L * random.nextInt(4));
             case 18 -> new IssueToken(token(random), random.nextInt(9));
             case 19, 20 ->
                     new EnrolNode(node(random), random.nextBoolean() ? "" : tokenHash(random));
@@ -273,7 +275,7 @@ class TransitionPropertyTest {
     }
 
     private static Account account(Random random) {
-        String tier = random.nextInt(3) == 0 ? "gold" : Access.MEMBER;
+        String tier = random.nextInt(3) == 0 ? "gold" : AccessPolicy.MEMBER;
         Role role = random.nextBoolean() ? Role.OPERATOR : Role.SERVICE;
         int number = random.nextInt(4);
         return new Account("acct-" + number, "n" + random.nextInt(5), role, tier, number);
@@ -310,18 +312,18 @@ class TransitionPropertyTest {
         return new ApiKey("key-" + number, hash, account, "l", number, 0, role);
     }
 
-    private static DayUsage dayUsage(Random random) {
+    private static DailyUsage dayUsage(Random random) {
         SortedMap<String, Long> tokens = new TreeMap<>();
         tokens.put("acct-" + random.nextInt(6), random.nextInt(11) - 1L);
-        return new DayUsage(random.nextInt(4), tokens);
+        return new DailyUsage(random.nextInt(4), tokens);
     }
 
-    private static Access access(Random random) {
+    private static AccessPolicy access(Random random) {
         SortedMap<String, Tier> tiers = new TreeMap<>();
         if (random.nextBoolean()) {
             tiers.put("gold", new Tier("gold", 1, 2, random.nextInt(9), 4, 5));
         }
-        return new Access(random.nextBoolean(), random.nextBoolean(), tiers);
+        return new AccessPolicy(random.nextBoolean(), random.nextBoolean(), tiers);
     }
 
     private static Proposal proposal(Random random, PoolState state) {

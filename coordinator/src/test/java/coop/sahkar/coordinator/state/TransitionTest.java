@@ -10,7 +10,6 @@ import coop.sahkar.coordinator.state.Command.AdoptPlacement;
 import coop.sahkar.coordinator.state.Command.AnnounceCoordinator;
 import coop.sahkar.coordinator.state.Command.ExcludeWorker;
 import coop.sahkar.coordinator.state.Command.ForgetWorker;
-import coop.sahkar.coordinator.state.Command.GiveNotice;
 import coop.sahkar.coordinator.state.Command.PostUsage;
 import coop.sahkar.coordinator.state.Command.PublishModel;
 import coop.sahkar.coordinator.state.Command.PutAccount;
@@ -18,9 +17,10 @@ import coop.sahkar.coordinator.state.Command.RaiseLevel;
 import coop.sahkar.coordinator.state.Command.ReadmitWorker;
 import coop.sahkar.coordinator.state.Command.RegisterWorker;
 import coop.sahkar.coordinator.state.Command.RevokeKey;
+import coop.sahkar.coordinator.state.Command.ScheduleWithdrawal;
 import coop.sahkar.coordinator.state.Command.WithdrawModel;
 import coop.sahkar.coordinator.state.Refusal.Reason;
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Role;
@@ -72,7 +72,7 @@ class TransitionTest {
 
     @Test
     void anAccountHasABoundedNumberOfKeysAndRevokedOnesGiveWay() {
-        accept(new PutAccount(new Account("acct-1", "asha", Role.MEMBER, Access.MEMBER, 1)));
+        accept(new PutAccount(new Account("acct-1", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1)));
         for (int i = 0; i < AccountRules.MAX_KEYS_OF_ONE; i++) {
             accept(new AddKey(key(i)));
         }
@@ -84,9 +84,9 @@ class TransitionTest {
         assertThat(state.accounts().key("key-3")).isEmpty();
         refuse(new AddKey(key(99)), Reason.INVALID, "such a key");
         refuse(new RevokeKey("key-3", 70), Reason.NOT_FOUND, "no such key");
-        Account namesake = new Account("acct-2", "asha", Role.MEMBER, Access.MEMBER, 1);
+        Account namesake = new Account("acct-2", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1);
         refuse(new PutAccount(namesake), Reason.INVALID, "called asha already");
-        Account commons = new Account("acct-2", "commons", Role.MEMBER, Access.MEMBER, 1);
+        Account commons = new Account("acct-2", "commons", Role.MEMBER, AccessPolicy.MEMBER, 1);
         refuse(new PutAccount(commons), Reason.INVALID, "not commons");
         Account lost = new Account("acct-2", "bela", Role.MEMBER, "gold", 1);
         refuse(new PutAccount(lost), Reason.NOT_FOUND, "no tier 'gold'");
@@ -110,15 +110,15 @@ class TransitionTest {
     void aModelGoesNoSoonerThanWasPromised() {
         accept(new PublishModel(TINY, SOURCES, 3, 11));
         long promised = 1_000L * state.policy().withdrawalNoticeSeconds();
-        assertThat(refuse(new GiveNotice(TINY.id(), 50, 49 + promised)).message())
+        assertThat(refuse(new ScheduleWithdrawal(TINY.id(), 50, 49 + promised)).message())
                 .contains("7 days of notice");
-        assertThat(refuse(new GiveNotice("other", 50, 0)).message()).contains("no model");
-        accept(new GiveNotice(TINY.id(), 50, 50 + promised));
+        assertThat(refuse(new ScheduleWithdrawal("other", 50, 0)).message()).contains("no model");
+        accept(new ScheduleWithdrawal(TINY.id(), 50, 50 + promised));
         accept(new PublishModel(TINY, SOURCES, 2, 99));
         ModelRecord model = Objects.requireNonNull(state.models().get(TINY.id()));
         assertThat(model.gone(49 + promised)).isFalse();
         assertThat(model.gone(50 + promised)).isTrue();
-        accept(new GiveNotice(TINY.id(), 60, 0));
+        accept(new ScheduleWithdrawal(TINY.id(), 60, 0));
         assertThat(Objects.requireNonNull(state.models().get(TINY.id())).gone(Long.MAX_VALUE))
                 .isFalse();
     }

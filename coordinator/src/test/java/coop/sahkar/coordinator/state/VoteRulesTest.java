@@ -13,15 +13,15 @@ import coop.sahkar.coordinator.state.Command.RevokeKey;
 import coop.sahkar.coordinator.state.Command.SetAccess;
 import coop.sahkar.coordinator.state.Command.SetPolicy;
 import coop.sahkar.coordinator.state.Command.Setting;
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Account;
 import coop.sahkar.governance.ApiKey;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.Role;
-import coop.sahkar.governance.vote.Assembly;
 import coop.sahkar.governance.vote.Proposal;
 import coop.sahkar.governance.vote.Proposal.Change;
 import coop.sahkar.governance.vote.Proposal.Outcome;
+import coop.sahkar.governance.vote.ProposalRegistry;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -50,7 +50,7 @@ class VoteRulesTest {
                         set(PRICE, "5"),
                         set(MEMBERS_DECIDE, "off"),
                         new SetPolicy(Policy.DEFAULT),
-                        new SetAccess(Access.DEFAULT))) {
+                        new SetAccess(AccessPolicy.DEFAULT))) {
             assertThat(refusal(command)).contains("the members of this pool decide");
         }
         accept(new OpenProposal(proposal("p1", "asha", PRICE, "5")));
@@ -107,7 +107,7 @@ class VoteRulesTest {
 
     @Test
     void aProgramsKeyGivesItsHolderNoVoteButAnotherOfHisDoes() {
-        accept(new PutAccount(new Account("asha", "asha", Role.MEMBER, Access.MEMBER, 1)));
+        accept(new PutAccount(new Account("asha", "asha", Role.MEMBER, AccessPolicy.MEMBER, 1)));
         accept(new AddKey(key("robot", "asha", Role.SERVICE)));
         assertThat(VoteRules.members(log.state(), OPENED)).isEmpty();
         accept(new AddKey(key("own", "asha", Role.MEMBER)));
@@ -122,7 +122,7 @@ class VoteRulesTest {
     @Test
     void nobodyFillsTheTableWithProposals() {
         join("asha", Role.MEMBER, 1);
-        for (int i = 0; i < Assembly.MOST_OPEN_OF_ONE; i++) {
+        for (int i = 0; i < ProposalRegistry.MOST_OPEN_OF_ONE; i++) {
             accept(new OpenProposal(proposal("p" + i, "asha", PRICE, "5")));
         }
         assertThat(refusal(new OpenProposal(proposal("more", "asha", PRICE, "5"))))
@@ -130,7 +130,7 @@ class VoteRulesTest {
     }
 
     private void join(String name, Role role, long atMillis) {
-        accept(new PutAccount(new Account(name, name, role, Access.MEMBER, atMillis)));
+        accept(new PutAccount(new Account(name, name, role, AccessPolicy.MEMBER, atMillis)));
         String hash = "%064x".formatted(name.hashCode());
         accept(new AddKey(new ApiKey("key-" + name, hash, name, "", atMillis, 0)));
     }

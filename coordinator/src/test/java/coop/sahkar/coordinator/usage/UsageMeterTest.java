@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 
 /** What one generation is counted as. */
 class UsageMeterTest {
-    private final List<Use> uses = new ArrayList<>();
+    private final List<UsageEvent> uses = new ArrayList<>();
     private final UsageMeter meter = new UsageMeter("alice", 9, uses::add);
 
     @Test
@@ -64,11 +64,12 @@ class UsageMeterTest {
         }
         assertThat(uses).hasSizeBetween(4, 6);
         meter.settleIfDue(5000 + UsageMeter.HOLD_MILLIS);
-        assertThat(uses.stream().mapToLong(Use::answerTokens).sum()).isEqualTo(51);
-        assertThat(uses.stream().mapToLong(Use::promptTokens).sum()).isEqualTo(9);
+        assertThat(uses.stream().mapToLong(UsageEvent::answerTokens).sum()).isEqualTo(51);
+        assertThat(uses.stream().mapToLong(UsageEvent::promptTokens).sum()).isEqualTo(9);
     }
 
-    private static void assertUse(Use use, int epoch, String tail, long prompt, long answer) {
+    private static void assertUse(
+            UsageEvent use, int epoch, String tail, long prompt, long answer) {
         assertThat(use.account()).isEqualTo("alice");
         assertThat(use.epoch()).isEqualTo(epoch);
         assertThat(use.stages().getLast().workerId()).isEqualTo(tail);

@@ -28,13 +28,13 @@ public record BenchReport(
         Machine machine,
         String library,
         int promptTokens,
-        Paired decode,
-        Paired drafted,
-        Paired predicted,
-        Paired inMemory,
-        Paired prefill,
-        Paired sessions,
-        List<StagePace> stages,
+        PairedSpeeds decode,
+        PairedSpeeds drafted,
+        PairedSpeeds predicted,
+        PairedSpeeds inMemory,
+        PairedSpeeds prefill,
+        PairedSpeeds sessions,
+        List<StageTiming> stages,
         List<WorkerMemory> workers) {
 
     /**
@@ -48,7 +48,7 @@ public record BenchReport(
      * @param outsideMicros of that time, what no stage computed; the head's only
      * @param innerMicros of a token's time in the worker outside computing
      */
-    public record StagePace(
+    public record StageTiming(
             String id,
             int firstBlock,
             int decodeMicros,

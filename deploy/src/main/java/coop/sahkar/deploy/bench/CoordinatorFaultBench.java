@@ -2,8 +2,8 @@ package coop.sahkar.deploy.bench;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.demo.ClusterPool;
-import coop.sahkar.deploy.judge.Verdicts;
-import coop.sahkar.deploy.judge.Witness;
+import coop.sahkar.deploy.judge.CompletionVerifier;
+import coop.sahkar.deploy.judge.VerdictSummary;
 import coop.sahkar.proto.v1.GroupReply;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -30,7 +30,7 @@ public final class CoordinatorFaultBench {
     private final int tokens;
     private final RandomGenerator random;
     private final Consumer<String> step;
-    private final PostedUsage usage;
+    private final UsageChecker usage;
     private final List<Double> electionMillis = new ArrayList<>();
     private final List<Double> returnMillis = new ArrayList<>();
     private int leaders;
@@ -52,7 +52,7 @@ public final class CoordinatorFaultBench {
         this.tokens = tokens;
         this.random = random;
         this.step = step;
-        this.usage = new PostedUsage(pool);
+        this.usage = new UsageChecker(pool);
     }
 
     /**
@@ -72,29 +72,30 @@ public final class CoordinatorFaultBench {
     /** Runs one; some seconds for each round. */
     public CoordinatorFaultReport run(Campaign campaign) throws InterruptedException {
         List<InferenceClient> clients = clients();
-        try (AckedCommands commands = new AckedCommands(pool, step)) {
-            SteadyReaders steady =
-                    new SteadyReaders(clients, pool.modelId(), readers, tokens, step);
+        try (LogWriteProbe commands = new LogWriteProbe(pool, step)) {
+            GenerationLoad steady =
+                    new GenerationLoad(clients, pool.modelId(), readers, tokens, step);
             steady.start();
             step.accept("answers without kills, to know their texts");
             await(steady, campaign.learned());
-            steady.enter(SteadyReaders.Phase.CONTROL);
+            steady.enter(GenerationLoad.Phase.CONTROL);
             await(steady, campaign.control());
-            SteadyReaders.Seen control = steady.enter(SteadyReaders.Phase.STRUCK);
+            GenerationLoad.PhaseResult control = steady.enter(GenerationLoad.Phase.STRUCK);
             long term = term();
             commands.start();
             if (campaign.changeMembers()) {
                 changeMembers(commands);
             }
             int done = rounds(campaign);
-            SteadyReaders.Seen seen = steady.end();
+            GenerationLoad.PhaseResult seen = steady.end();
             commands.end();
             long elections = term() - term;
             step.accept("comparing the books with what was generated");
-            PostedUsage.Books books =
+            UsageChecker.Comparison books =
                     usage.compare(steady.answered(), steady.received(), (long) done * readers);
             step.accept("judging answers in other words");
-            Witness witness = new Witness(pool.channel(pool.ids().getFirst()));
+            CompletionVerifier witness =
+                    new CompletionVerifier(pool.channel(pool.ids().getFirst()));
             return new CoordinatorFaultReport(
                     pool.ids().size(),
                     readers,
@@ -113,8 +114,9 @@ public final class CoordinatorFaultBench {
         }
     }
 
-    private static Verdicts judge(Witness witness, List<SteadyReaders.OtherWords> others) {
-        return new Verdicts(
+    private static VerdictSummary judge(
+            CompletionVerifier witness, List<GenerationLoad.DivergedSample> others) {
+        return new VerdictSummary(
                 others.stream()
                         .map(other -> witness.judge(other.asked(), other.known(), other.answer()))
                         .toList());
@@ -149,7 +151,7 @@ public final class CoordinatorFaultBench {
         return clients;
     }
 
-    private static void await(SteadyReaders steady, int answers) throws InterruptedException {
+    private static void await(GenerationLoad steady, int answers) throws InterruptedException {
         long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(QUIET_SECONDS);
         while (!steady.heard(answers)) {
             if (System.nanoTime() > end) {
@@ -162,7 +164,7 @@ public final class CoordinatorFaultBench {
     }
 
     /** One, three, five, three; the leader is the first that goes. */
-    private void changeMembers(AckedCommands commands) throws InterruptedException {
+    private void changeMembers(LogWriteProbe commands) throws InterruptedException {
         for (String id : List.of("c2", "c3", "c4", "c5")) {
             long begun = System.nanoTime();
             pool.add(id);
@@ -176,7 +178,7 @@ public final class CoordinatorFaultBench {
         }
     }
 
-    private void told(String what, long begunNanos, AckedCommands commands) {
+    private void told(String what, long begunNanos, LogWriteProbe commands) {
         step.accept(
                 "%s, in %.0f ms; the slowest command until now took %.0f ms"
                         .formatted(

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.bench;
 
-import coop.sahkar.deploy.judge.Verdicts;
+import coop.sahkar.deploy.judge.VerdictSummary;
 import coop.sahkar.deploy.terminal.Table;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -32,11 +32,11 @@ public record CoordinatorFaultReport(
         long elections,
         List<Double> electionMillis,
         List<Double> returnMillis,
-        SteadyReaders.Seen control,
-        SteadyReaders.Seen seen,
-        Verdicts verdicts,
+        GenerationLoad.PhaseResult control,
+        GenerationLoad.PhaseResult seen,
+        VerdictSummary verdicts,
         Commands commands,
-        PostedUsage.Books books) {
+        UsageChecker.Comparison books) {
 
     /**
      * Commands that were written.
@@ -49,7 +49,7 @@ public record CoordinatorFaultReport(
      */
     record Commands(
             int acknowledged, int lost, int refused, double gapMillis, List<Double> waitMillis) {
-        static Commands of(AckedCommands commands) {
+        static Commands of(LogWriteProbe commands) {
             return new Commands(
                     commands.acknowledged(),
                     commands.lost().size(),

@@ -33,7 +33,7 @@ public final class DraftBench {
      * @param speeds tokens per second, a token for each trip and with drafts
      * @param same answers that said the same both ways
      */
-    public record Result(Paired speeds, int same) {}
+    public record Result(PairedSpeeds speeds, int same) {}
 
     public DraftBench(InferenceClient client, String model, int answerTokens) {
         this.answerTokens = answerTokens;
@@ -43,7 +43,7 @@ public final class DraftBench {
 
     /** Asks all questions so many times. */
     public Result run(int rounds) {
-        Turns speeds = new Turns();
+        PairCollector speeds = new PairCollector();
         int same = 0;
         for (int i = 0; i < rounds * QUESTIONS.size(); i++) {
             String question = QUESTIONS.get(i % QUESTIONS.size());

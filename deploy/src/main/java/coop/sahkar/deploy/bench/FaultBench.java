@@ -8,8 +8,8 @@ import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.DemoPool;
+import coop.sahkar.deploy.judge.CompletionVerifier;
 import coop.sahkar.deploy.judge.Verdict;
-import coop.sahkar.deploy.judge.Witness;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.RepairStatus;
 import io.grpc.ManagedChannel;
@@ -58,14 +58,14 @@ public final class FaultBench implements AutoCloseable {
     private final DemoPool pool;
     private final InferenceClient client;
     private final ManagedChannel channel;
-    private final Story story;
-    private final Blow blow;
+    private final FaultPrompt story;
+    private final FaultType blow;
     private final int tokens;
     private final RandomGenerator random;
     private final Consumer<String> step;
 
     /** What may happen to a worker. */
-    public enum Blow {
+    public enum FaultType {
         /** Its process is killed. */
         KILL,
         /** Its process is told to leave, as by Ctrl-C. */
@@ -90,7 +90,8 @@ public final class FaultBench implements AutoCloseable {
     }
 
     /** An answer as its reader saw it; without a completion if it broke off. */
-    private record Heard(Optional<Completion> completion, List<Integer> positions, List<Gap> gaps) {
+    private record Generation(
+            Optional<Completion> completion, List<Integer> positions, List<Gap> gaps) {
         String text() {
             return completion.map(Completion::text).orElse("");
         }
@@ -111,7 +112,7 @@ public final class FaultBench implements AutoCloseable {
     private record Plan(int stage, int afterTokens, long laterNanos) {}
 
     /** A blow that has fallen, on a stage of the route as it was then. */
-    private record Fall(long nanos, List<RouteStage> route, String worker) {}
+    private record Injection(long nanos, List<RouteStage> route, String worker) {}
 
     /**
      * @param pool serves the model twice over
@@ -122,8 +123,8 @@ public final class FaultBench implements AutoCloseable {
     public FaultBench(
             DemoPool pool,
             InferenceClient client,
-            Story story,
-            Blow blow,
+            FaultPrompt story,
+            FaultType blow,
             int tokens,
             RandomGenerator random,
             Consumer<String> step) {
@@ -150,7 +151,7 @@ public final class FaultBench implements AutoCloseable {
         long begun = System.nanoTime();
         InferenceRequest asked = asked(contextTokens);
         step.accept("warming up");
-        Heard calm = generate(asked, null);
+        Generation calm = generate(asked, null);
         for (int i = 0; i < WARM_UP_RUNS && System.nanoTime() - begun < WARM_UP_NANOS; i++) {
             calm = generate(asked, null);
         }
@@ -163,7 +164,7 @@ public final class FaultBench implements AutoCloseable {
                     "The model ends its answer after %d tokens; there is no middle to strike in."
                             .formatted(answer));
         }
-        List<FaultReport.Strike> strikes = new ArrayList<>();
+        List<FaultReport.Trial> strikes = new ArrayList<>();
         int late = 0;
         while (strikes.size() < blows
                 && late < MOST_LATE + blows
@@ -171,7 +172,7 @@ public final class FaultBench implements AutoCloseable {
             int after = 1 + random.nextInt(answer - 2);
             long later = random.nextLong(Math.max(LEAST_LATER_NANOS, answerNanos / answer));
             Plan plan = new Plan(strikes.size() % stages, after, later);
-            FaultReport.Strike strike = strike(patient, plan, calm);
+            FaultReport.Trial strike = strike(patient, plan, calm);
             if (strike.felt()) {
                 strikes.add(strike);
             } else {
@@ -193,7 +194,7 @@ public final class FaultBench implements AutoCloseable {
         for (int stage = 0; stage < stages; stage++) {
             String name = name(stage, stages);
             String next = name((stage + 1) % stages, stages);
-            targets.add(blow == Blow.CUT ? name + " → " + next : name);
+            targets.add(blow == FaultType.CUT ? name + " → " + next : name);
         }
         return targets;
     }
@@ -202,7 +203,7 @@ public final class FaultBench implements AutoCloseable {
         return stage == 0 ? "head" : stage == stages - 1 ? "tail" : "middle";
     }
 
-    private static String inWords(FaultReport.Strike strike) {
+    private static String inWords(FaultReport.Trial strike) {
         StringBuilder words = new StringBuilder();
         words.append(
                 "stage %d after %d tokens, noticed in %.0f ms, pause %.0f ms"
@@ -222,13 +223,13 @@ public final class FaultBench implements AutoCloseable {
         return words.toString();
     }
 
-    private FaultReport.Strike strike(InferenceRequest asked, Plan plan, Heard calm)
+    private FaultReport.Trial strike(InferenceRequest asked, Plan plan, Generation calm)
             throws InterruptedException {
         pool.awaitSpares();
         pool.awaitIdle();
-        RowsAgain before = RowsAgain.of(pool);
-        CompletableFuture<Fall> fallen = new CompletableFuture<>();
-        Heard heard =
+        RecomputedRows before = RecomputedRows.of(pool);
+        CompletableFuture<Injection> fallen = new CompletableFuture<>();
+        Generation heard =
                 generate(
                         asked,
                         (stream, pieces) -> {
@@ -237,18 +238,18 @@ public final class FaultBench implements AutoCloseable {
                                 Thread.startVirtualThread(() -> fall(plan, route, fallen));
                             }
                         });
-        Fall fall = fallen.join();
+        Injection fall = fallen.join();
         List<RepairStatus> repairs = repairsSince(fall.nanos());
         Gap gap = heard.longestSince(fall.nanos());
         double noticed = noticedMillis(gap, repairs);
-        if (blow == Blow.CUT) {
+        if (blow == FaultType.CUT) {
             pool.mend(); // over a cut link nobody hears that the session is over
         }
         pool.awaitIdle();
-        RowsAgain again = RowsAgain.of(pool).since(before);
+        RecomputedRows again = RecomputedRows.of(pool).since(before);
         long survivors = again.ofSurvivors(fall.route(), lost(fall, repairs));
         heal(fall.worker());
-        return new FaultReport.Strike(
+        return new FaultReport.Trial(
                 plan.stage(),
                 plan.afterTokens(),
                 heard.completion().isPresent(),
@@ -263,13 +264,13 @@ public final class FaultBench implements AutoCloseable {
     }
 
     /** The pool is whole again and tells how likely each token was. */
-    private Verdict judge(InferenceRequest asked, Heard calm, Heard heard) {
+    private Verdict judge(InferenceRequest asked, Generation calm, Generation heard) {
         return heard.completion()
-                .map(answer -> new Witness(channel).judge(asked, calm.text(), answer))
+                .map(answer -> new CompletionVerifier(channel).judge(asked, calm.text(), answer))
                 .orElseGet(Verdict.Same::new); // there is no text to be judged
     }
 
-    private void fall(Plan plan, List<RouteStage> route, CompletableFuture<Fall> fallen) {
+    private void fall(Plan plan, List<RouteStage> route, CompletableFuture<Injection> fallen) {
         String worker = route.get(plan.stage()).workerId();
         String next = route.get((plan.stage() + 1) % route.size()).workerId();
         LockSupport.parkNanos(plan.laterNanos());
@@ -281,7 +282,7 @@ public final class FaultBench implements AutoCloseable {
                 case STOP -> pool.pause(worker);
                 case CUT -> pool.cut(worker, next);
             }
-            fallen.complete(new Fall(nanos, route, worker));
+            fallen.complete(new Injection(nanos, route, worker));
         } catch (RuntimeException e) {
             fallen.completeExceptionally(e);
         }
@@ -318,20 +319,20 @@ public final class FaultBench implements AutoCloseable {
     }
 
     /** Whom the blow took away, and whom heads took for lost. */
-    private Set<String> lost(Fall fall, List<RepairStatus> repairs) {
+    private Set<String> lost(Injection fall, List<RepairStatus> repairs) {
         Set<String> lost = new TreeSet<>();
         repairs.forEach(repair -> lost.addAll(repair.getLostWorkersList()));
-        if (blow != Blow.CUT) {
+        if (blow != FaultType.CUT) {
             lost.add(fall.worker());
         }
         return lost;
     }
 
-    private interface Watcher {
+    private interface TokenListener {
         void heard(TokenStream stream, int pieces);
     }
 
-    private Heard generate(InferenceRequest asked, @Nullable Watcher watcher) {
+    private Generation generate(InferenceRequest asked, @Nullable TokenListener watcher) {
         List<Integer> positions = new ArrayList<>();
         List<Gap> gaps = new ArrayList<>();
         long last = 0;
@@ -355,7 +356,7 @@ public final class FaultBench implements AutoCloseable {
         } catch (InferenceException e) {
             step.accept("an answer failed: " + e.getMessage());
         }
-        return new Heard(completion, positions, gaps);
+        return new Generation(completion, positions, gaps);
     }
 
     private static GenerationOptions greedy(int most, Duration timeout) {

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.bench;
 
 import coop.sahkar.deploy.judge.Verdict;
-import coop.sahkar.deploy.judge.Verdicts;
+import coop.sahkar.deploy.judge.VerdictSummary;
 import coop.sahkar.deploy.terminal.Table;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -27,7 +27,7 @@ public record FaultReport(
         double calmMillis,
         int late,
         List<String> targets,
-        List<Strike> strikes) {
+        List<Trial> strikes) {
     public FaultReport {
         targets = List.copyOf(targets);
         strikes = List.copyOf(strikes);
@@ -48,7 +48,7 @@ public record FaultReport(
      * @param newcomerRows the same of stages that took a lost one's place
      * @param cause what was noticed first; empty if nothing was
      */
-    public record Strike(
+    public record Trial(
             int stage,
             int afterTokens,
             boolean finished,
@@ -83,21 +83,21 @@ public record FaultReport(
 
     /** Whether every answer was whole, and one that the model might have given without a blow. */
     public boolean right() {
-        return strikes.stream().allMatch(Strike::right);
+        return strikes.stream().allMatch(Trial::right);
     }
 
-    private record Part(String name, ToDoubleFunction<Strike> millis) {}
+    private record Metric(String name, ToDoubleFunction<Trial> millis) {}
 
-    private static final List<Part> PARTS =
+    private static final List<Metric> PARTS =
             List.of(
-                    new Part("noticed", Strike::noticedMillis),
-                    new Part("mended", Strike::mendedMillis),
-                    new Part("pause", Strike::pauseMillis));
+                    new Metric("noticed", Trial::noticedMillis),
+                    new Metric("mended", Trial::mendedMillis),
+                    new Metric("pause", Trial::pauseMillis));
 
     /** For people. */
     public String table() {
         List<String> heads = new ArrayList<>(List.of("struck", "answers", "finished", "equal"));
-        for (Part part : PARTS) {
+        for (Metric part : PARTS) {
             heads.addAll(List.of(part.name() + " p50", "p95", "max"));
         }
         Table table = new Table(heads.toArray(String[]::new));
@@ -122,46 +122,46 @@ public record FaultReport(
                         contextTokens,
                         calmMillis,
                         late,
-                        count(Strike::once),
+                        count(Trial::once),
                         strikes.size(),
                         verdicts().gaps().size(),
                         Quantiles.of(0.5, verdicts().gaps()),
                         Quantiles.of(1, verdicts().gaps()),
                         verdicts().wrong(),
-                        mean(Strike::survivorRows),
-                        mean(Strike::newcomerRows),
+                        mean(Trial::survivorRows),
+                        mean(Trial::newcomerRows),
                         table);
     }
 
-    private Verdicts verdicts() {
-        return new Verdicts(strikes.stream().map(Strike::verdict).toList());
+    private VerdictSummary verdicts() {
+        return new VerdictSummary(strikes.stream().map(Trial::verdict).toList());
     }
 
-    private List<Strike> of(int stage) {
+    private List<Trial> of(int stage) {
         return strikes.stream().filter(strike -> strike.stage() == stage).toList();
     }
 
-    private long count(Predicate<Strike> test) {
+    private long count(Predicate<Trial> test) {
         return count(strikes, test);
     }
 
-    private static long count(List<Strike> some, Predicate<Strike> test) {
+    private static long count(List<Trial> some, Predicate<Trial> test) {
         return some.stream().filter(test).count();
     }
 
-    private double mean(ToDoubleFunction<Strike> value) {
+    private double mean(ToDoubleFunction<Trial> value) {
         return strikes.stream().mapToDouble(value).average().orElse(0);
     }
 
-    private static void row(Table table, String name, List<Strike> some) {
+    private static void row(Table table, String name, List<Trial> some) {
         List<String> cells =
                 new ArrayList<>(
                         List.of(
                                 name,
                                 Integer.toString(some.size()),
-                                Long.toString(count(some, Strike::finished)),
-                                Long.toString(count(some, Strike::equal))));
-        for (Part part : PARTS) {
+                                Long.toString(count(some, Trial::finished)),
+                                Long.toString(count(some, Trial::equal))));
+        for (Metric part : PARTS) {
             for (double share : new double[] {0.5, 0.95, 1}) {
                 cells.add(String.format(Locale.ROOT, "%.0f", quantile(some, part, share)));
             }
@@ -169,7 +169,7 @@ public record FaultReport(
         table.row(cells.toArray());
     }
 
-    private static double quantile(List<Strike> some, Part part, double share) {
+    private static double quantile(List<Trial> some, Metric part, double share) {
         return Quantiles.of(share, some.stream().mapToDouble(part.millis()).toArray());
     }
 
@@ -182,15 +182,15 @@ public record FaultReport(
         values.put("late", late);
         values.put("targets", targets);
         values.put("struck", strikes.size());
-        values.put("finished", count(Strike::finished));
-        values.put("once", count(Strike::once));
-        values.put("equal", count(Strike::equal));
+        values.put("finished", count(Trial::finished));
+        values.put("once", count(Trial::once));
+        values.put("equal", count(Trial::equal));
         values.put("in_other_words", verdicts().gaps().size());
         values.put("in_other_words_gap_largest", Quantiles.of(1, verdicts().gaps()));
         values.put("wrong", verdicts().wrong());
-        values.put("survivor_rows_mean", mean(Strike::survivorRows));
-        values.put("newcomer_rows_mean", mean(Strike::newcomerRows));
-        for (Part part : PARTS) {
+        values.put("survivor_rows_mean", mean(Trial::survivorRows));
+        values.put("newcomer_rows_mean", mean(Trial::newcomerRows));
+        for (Metric part : PARTS) {
             values.put(part.name() + "_p50_millis", quantile(strikes, part, 0.5));
             values.put(part.name() + "_p95_millis", quantile(strikes, part, 0.95));
             values.put(part.name() + "_max_millis", quantile(strikes, part, 1));
@@ -199,7 +199,7 @@ public record FaultReport(
         return values;
     }
 
-    private static Map<String, Object> values(Strike strike) {
+    private static Map<String, Object> values(Trial strike) {
         Map<String, Object> values = new LinkedHashMap<>();
         values.put("stage", strike.stage());
         values.put("afterTokens", strike.afterTokens());

@@ -59,19 +59,19 @@ public final class GatewayBench implements AutoCloseable {
     }
 
     /** Does it. */
-    public GatewayFigures run() throws IOException, InterruptedException {
+    public GatewayReport run() throws IOException, InterruptedException {
         steps.accept("warming up");
         answers(plan.connections(), Math.min(WARM_TOKENS, plan.tokens()));
         steps.accept("one reader");
-        GatewayFigures.Answers alone = answers(1, plan.tokens());
+        GatewayReport.Latencies alone = answers(1, plan.tokens());
         steps.accept("%,d readers".formatted(plan.connections()));
         long perStream = heapPerStream();
-        GatewayFigures.Answers many = answers(plan.connections(), plan.tokens());
+        GatewayReport.Latencies many = answers(plan.connections(), plan.tokens());
         steps.accept("the same beside %,d that take nothing".formatted(plan.slow()));
         long idle = liveHeapBytes();
-        GatewayFigures.Answers besideSlow;
+        GatewayReport.Latencies besideSlow;
         long perSlow;
-        try (EventReaders stalled = new EventReaders(address, plan.tokens())) {
+        try (SseClients stalled = new SseClients(address, plan.tokens())) {
             stalled.stall(plan.slow());
             await("the slow readers' answers begin", () -> head.open() == plan.slow());
             awaitHeldBack();
@@ -80,7 +80,7 @@ public final class GatewayBench implements AutoCloseable {
         }
         await("what was left is given back", () -> head.open() == 0 && pool.routesInUse() == 0);
         long pid = ProcessHandle.current().pid();
-        return new GatewayFigures(
+        return new GatewayReport(
                 plan.connections(),
                 plan.slow(),
                 plan.perSecond(),
@@ -90,27 +90,27 @@ public final class GatewayBench implements AutoCloseable {
                 perStream,
                 Math.max(0, perSlow),
                 heldBackBytes(),
-                SystemFacts.residentBytes(pid),
-                SystemFacts.peakResidentBytes(pid),
+                SystemInfo.residentBytes(pid),
+                SystemInfo.peakResidentBytes(pid),
                 pool.repairCount(),
                 List.copyOf(faults));
     }
 
-    private GatewayFigures.Answers answers(int count, int tokens)
+    private GatewayReport.Latencies answers(int count, int tokens)
             throws IOException, InterruptedException {
-        try (EventReaders readers = new EventReaders(address, tokens)) {
+        try (SseClients readers = new SseClients(address, tokens)) {
             readers.read(count);
             long millis = START_MILLIS + PATIENCE * 1_000L * tokens / plan.perSecond();
             await(count + " answers end", millis, () -> readers.over() == count);
             faults.addAll(readers.failures());
-            return GatewayFigures.Answers.of(readers.whole(), readers.delayNanos());
+            return GatewayReport.Latencies.of(readers.whole(), readers.delayNanos());
         }
     }
 
     /** With all streams open. */
     private long heapPerStream() throws IOException, InterruptedException {
         long before = liveHeapBytes();
-        try (EventReaders readers = new EventReaders(address, plan.tokens())) {
+        try (SseClients readers = new SseClients(address, plan.tokens())) {
             readers.read(plan.connections());
             await("the answers begin", () -> readers.begun() == plan.connections());
             faults.addAll(readers.failures());

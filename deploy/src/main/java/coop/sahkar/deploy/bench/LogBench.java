@@ -112,26 +112,26 @@ public final class LogBench implements AutoCloseable {
     }
 
     /** Some seconds for each part, and those it takes to fill the pool. */
-    public LogFigures run() {
+    public LogReport run() {
         try {
             step.accept("filling the state with %,d workers".formatted(plan.workers()));
             propose(0, new PublishModel(model, List.of("sahkar://127.0.0.1:1"), 1, 1));
             fill();
-            List<LogFigures.Kind> fast = new ArrayList<>();
-            List<LogFigures.Kind> needed = new ArrayList<>();
+            List<LogReport.CommandStats> fast = new ArrayList<>();
+            List<LogReport.CommandStats> needed = new ArrayList<>();
             step.accept("writing each kind of command as fast as it goes");
             for (Load load : loads()) {
                 fast.add(write(load, 0).kind());
             }
             step.accept("writing all of them as often as the pool needs it");
-            List<CompletableFuture<Written>> beside =
+            List<CompletableFuture<WriteSamples>> beside =
                     loads().stream()
                             .map(load ->
                                     CompletableFuture.supplyAsync(
                                             () -> write(load, load.needed()), threads))
                             .toList();
             beside.forEach(one -> needed.add(one.join().kind()));
-            return new LogFigures(plan, fast, needed, loads().stream().map(Load::needed).toList());
+            return new LogReport(plan, fast, needed, loads().stream().map(Load::needed).toList());
         } catch (LogUnavailableException | CompletionException e) {
             throw new BenchException("The log gave up: " + e.getMessage(), e);
         }
@@ -147,17 +147,17 @@ public final class LogBench implements AutoCloseable {
      */
     private record Load(String name, int writers, double needed, IntConsumer write) {}
 
-    private record Written(String name, double seconds, List<Double> millis) {
-        LogFigures.Kind kind() {
-            return LogFigures.Kind.of(name, seconds, millis);
+    private record WriteSamples(String name, double seconds, List<Double> millis) {
+        LogReport.CommandStats kind() {
+            return LogReport.CommandStats.of(name, seconds, millis);
         }
     }
 
     private List<Load> loads() {
         return List.of(
-                new Load("small", plan.writers(), LogFigures.smallNeeded(plan), this::restart),
-                new Load("usage", NODES.size(), LogFigures.usageNeeded(plan), this::usage),
-                new Load("placement", 1, LogFigures.placementsNeeded(), _ -> place()));
+                new Load("small", plan.writers(), LogReport.smallNeeded(plan), this::restart),
+                new Load("usage", NODES.size(), LogReport.usageNeeded(plan), this::usage),
+                new Load("placement", 1, LogReport.placementsNeeded(), _ -> place()));
     }
 
     /** A worker registers anew. */
@@ -231,7 +231,7 @@ public final class LogBench implements AutoCloseable {
     /**
      * @param perSecond by all writers together; 0 for as many as go
      */
-    private Written write(Load load, double perSecond) {
+    private WriteSamples write(Load load, double perSecond) {
         ConcurrentLinkedQueue<Double> millis = new ConcurrentLinkedQueue<>();
         long begun = System.nanoTime();
         long length = TimeUnit.SECONDS.toNanos(plan.seconds());
@@ -247,7 +247,7 @@ public final class LogBench implements AutoCloseable {
         }
         writers.forEach(CompletableFuture::join);
         double seconds = (System.nanoTime() - begun) / 1e9;
-        return new Written(load.name(), seconds, List.copyOf(millis));
+        return new WriteSamples(load.name(), seconds, List.copyOf(millis));
     }
 
     /** At its own times, however long the one before took: who comes late has waited. */

@@ -1,25 +1,25 @@
 package coop.sahkar.deploy.bench;
 
-import coop.sahkar.coordinator.accounts.AccountDesk;
-import coop.sahkar.coordinator.accounts.Doorkeeper;
-import coop.sahkar.coordinator.accounts.Gate;
+import coop.sahkar.coordinator.accounts.AccessControl;
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.coordinator.accounts.ApiKeyAuthenticator;
 import coop.sahkar.coordinator.gateway.GatewayPool;
-import coop.sahkar.coordinator.limits.LocalAllowances;
-import coop.sahkar.coordinator.routing.DrawnRoute;
-import coop.sahkar.coordinator.routing.RepairDesk;
+import coop.sahkar.coordinator.limits.LocalAccountLimiter;
 import coop.sahkar.coordinator.routing.RepairLog;
-import coop.sahkar.coordinator.routing.RepairWish;
-import coop.sahkar.coordinator.routing.Repairs;
-import coop.sahkar.coordinator.routing.RouteAnswer;
-import coop.sahkar.coordinator.routing.RouteDesk;
-import coop.sahkar.coordinator.routing.RouteWish;
+import coop.sahkar.coordinator.routing.RepairQuery;
+import coop.sahkar.coordinator.routing.RepairTracker;
+import coop.sahkar.coordinator.routing.RouteQuery;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteResult;
+import coop.sahkar.coordinator.routing.RouteSelector;
+import coop.sahkar.coordinator.routing.SignedRoute;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.LogUnavailableException;
 import coop.sahkar.coordinator.state.PoolState;
 import coop.sahkar.coordinator.state.Refusal;
 import coop.sahkar.coordinator.state.ReplicatedLog;
-import coop.sahkar.coordinator.usage.LedgerDesk;
-import coop.sahkar.coordinator.usage.UsageDesk;
+import coop.sahkar.coordinator.usage.LedgerUsageService;
+import coop.sahkar.coordinator.usage.UsageService;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
@@ -37,7 +37,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** A pool whose every route is one worker that computes nothing. Thread-safe. */
-final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
+final class OneHeadPool implements GatewayPool, RouteSelector, RouteRepairer {
     /** The model's name. */
     static final String MODEL = "made-up";
 
@@ -57,13 +57,14 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     private final AtomicLong sessions = new AtomicLong();
     private final AtomicInteger repairs = new AtomicInteger();
     private final AtomicInteger routes = new AtomicInteger();
-    private final LocalAllowances allowances =
-            new LocalAllowances(new NoLog(), OneHeadPool::millis, System::currentTimeMillis);
-    private final Gate gate =
-            new Gate(
-                    new Doorkeeper(new NoLog(), ""),
+    private final LocalAccountLimiter allowances =
+            new LocalAccountLimiter(new EmptyLog(), OneHeadPool::millis, System::currentTimeMillis);
+    private final AccessControl gate =
+            new AccessControl(
+                    new ApiKeyAuthenticator(new EmptyLog(), ""),
                     allowances,
-                    new AccountDesk(new NoLog(), new SecureRandom(), System::currentTimeMillis),
+                    new AccountService(
+                            new EmptyLog(), new SecureRandom(), System::currentTimeMillis),
                     () -> Optional.of(allowances.used()));
 
     /**
@@ -89,7 +90,7 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     /** Everybody may ask without a key, as in a new pool, and nothing can be changed. */
-    private static final class NoLog implements ReplicatedLog {
+    private static final class EmptyLog implements ReplicatedLog {
         @Override
         public PoolState state() {
             return PoolState.EMPTY;
@@ -125,8 +126,8 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public UsageDesk usage() {
-        return new LedgerDesk(new NoLog(), _ -> {});
+    public UsageService usage() {
+        return new LedgerUsageService(new EmptyLog(), _ -> {});
     }
 
     @Override
@@ -135,16 +136,16 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public Gate gate() {
+    public AccessControl gate() {
         return gate;
     }
 
     @Override
-    public RouteAnswer draw(RouteWish wish) {
+    public RouteResult draw(RouteQuery wish) {
         return route(new SessionId(1, sessions.incrementAndGet()), wish.epoch() + 1);
     }
 
-    private RouteAnswer route(SessionId session, int epoch) {
+    private RouteResult route(SessionId session, int epoch) {
         routes.incrementAndGet();
         Ticket ticket =
                 new Ticket(
@@ -157,8 +158,8 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
                         POSITIONS,
                         Long.MAX_VALUE,
                         1);
-        return new RouteAnswer.Found(
-                new DrawnRoute(new SealedTicket(ticket, new byte[1], new byte[1], "none")));
+        return new RouteResult.Found(
+                new SignedRoute(new SealedTicket(ticket, new byte[1], new byte[1], "none")));
     }
 
     @Override
@@ -167,7 +168,7 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public RouteAnswer repair(RepairWish wish) {
+    public RouteResult repair(RepairQuery wish) {
         repairs.incrementAndGet();
         return route(wish.current().session(), wish.epoch());
     }
@@ -178,17 +179,17 @@ final class OneHeadPool implements GatewayPool, RouteDesk, RepairDesk {
     }
 
     @Override
-    public RouteDesk routes() {
+    public RouteSelector routes() {
         return this;
     }
 
     @Override
-    public RepairDesk repairs() {
+    public RouteRepairer repairs() {
         return this;
     }
 
     @Override
-    public Repairs repairLog() {
+    public RepairTracker repairLog() {
         return repairLog;
     }
 

@@ -107,7 +107,7 @@ final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
         if (asked.equals(FLOOD)) {
             flood(out, committed);
         } else {
-            new Paced(out, committed, request.getRequest().getMaxTokens()).begin();
+            new PacedStream(out, committed, request.getRequest().getMaxTokens()).begin();
         }
     }
 
@@ -125,14 +125,14 @@ final class PacedHead extends HeadGrpc.HeadImplBase implements AutoCloseable {
     }
 
     /** One paced answer: after its first token, one by one on a pacer's thread. */
-    private final class Paced {
+    private final class PacedStream {
         private final ServerCallStreamObserver<GenerationEvent> out;
         private final int most;
         private final Future<?> over = new FutureTask<>(() -> {}, null);
         private Future<?> pacing = over;
         private int sent;
 
-        Paced(ServerCallStreamObserver<GenerationEvent> out, int committed, int most) {
+        PacedStream(ServerCallStreamObserver<GenerationEvent> out, int committed, int most) {
             this.out = out;
             this.sent = committed;
             this.most = most;

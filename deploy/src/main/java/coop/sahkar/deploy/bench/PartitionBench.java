@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.bench;
 
 import coop.sahkar.deploy.demo.ClusterPool;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.CreateKeyRequest;
 import coop.sahkar.proto.v1.GetPolicyRequest;
@@ -30,8 +30,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Breaks the network between coordinators in every way of {@link Cut} in turn, while clients of all
- * of them read and write the same registers, and judges what they heard.
+ * Breaks the network between coordinators in every way of {@link PartitionKind} in turn, while
+ * clients of all of them read and write the same registers, and judges what they heard.
  */
 public final class PartitionBench {
     private static final int CALL_SECONDS = 10;
@@ -49,20 +49,21 @@ public final class PartitionBench {
     private static final int MOST_PAUSE_MILLIS = 60;
 
     private final ClusterPool pool;
-    private final SmallInternet internet;
+    private final NamespaceNetwork internet;
     private final int clients;
-    private final Reads reads;
+    private final ReadMode reads;
     private final Random random;
     private final Consumer<String> step;
     private final Registers registers;
-    private final Histories histories = new Histories();
-    private final Map<Cut, List<Double>> untilWritten = new EnumMap<>(Cut.class);
+    private final HistoryRecorder histories = new HistoryRecorder();
+    private final Map<PartitionKind, List<Double>> untilWritten =
+            new EnumMap<>(PartitionKind.class);
     private final Map<String, AccountsBlockingStub> operators = new ConcurrentHashMap<>();
     private final AtomicReference<@Nullable RuntimeException> failure = new AtomicReference<>();
     private volatile boolean over;
 
     /** How settings are read. */
-    public enum Reads {
+    public enum ReadMode {
         /** So that everything acknowledged before is in them. */
         LATEST,
         /** As the coordinator knows them itself, which may be the past: the check must find it. */
@@ -77,9 +78,9 @@ public final class PartitionBench {
      */
     public PartitionBench(
             ClusterPool pool,
-            SmallInternet internet,
+            NamespaceNetwork internet,
             int clients,
-            Reads reads,
+            ReadMode reads,
             Random random,
             Consumer<String> step) {
         this.pool = pool;
@@ -107,10 +108,10 @@ public final class PartitionBench {
             threads.add(Thread.ofVirtual().start(() -> callOnAndOn(client, pauses)));
         }
         try {
-            List<Cut> kinds = List.of(Cut.values());
+            List<PartitionKind> kinds = List.of(PartitionKind.values());
             long begun = System.nanoTime();
             for (int i = 0; i < cuts && System.nanoTime() - begun < most.toNanos(); i++) {
-                Cut cut = kinds.get(i % kinds.size());
+                PartitionKind cut = kinds.get(i % kinds.size());
                 step.accept("%s, %d of %d".formatted(cut.words(), i + 1, cuts));
                 strike(cut);
             }
@@ -129,13 +130,13 @@ public final class PartitionBench {
 
     private RegisterClient client(String name, String coordinator, int number) {
         Supplier<Map<String, String>> latest = () -> settings(coordinator);
-        Supplier<Map<String, String>> local = new LocalPolicy(pool.gateway(coordinator));
+        Supplier<Map<String, String>> local = new LocalPolicyReader(pool.gateway(coordinator));
         return new RegisterClient(
                 name,
                 registers,
                 histories,
                 () -> accounts(coordinator),
-                reads == Reads.LATEST ? latest : local,
+                reads == ReadMode.LATEST ? latest : local,
                 number / pool.ids().size() % 2 == 1,
                 new Random(random.nextLong() + number));
     }
@@ -196,7 +197,7 @@ public final class PartitionBench {
         }
     }
 
-    private void strike(Cut cut) throws IOException, InterruptedException {
+    private void strike(PartitionKind cut) throws IOException, InterruptedException {
         String leader = awaitAgreement();
         int millis = LEAST_CUT_MILLIS + random.nextInt(MOST_CUT_MILLIS - LEAST_CUT_MILLIS);
         cut.fall(internet, pool.ids(), leader, random);

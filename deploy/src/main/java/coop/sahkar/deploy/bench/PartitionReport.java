@@ -19,9 +19,9 @@ import java.util.Map;
 public record PartitionReport(
         int coordinators,
         int clients,
-        Map<Cut, List<Double>> cuts,
+        Map<PartitionKind, List<Double>> cuts,
         Calls calls,
-        Judgement judgement) {
+        CheckResult judgement) {
 
     /**
      * Calls of clients.
@@ -47,7 +47,7 @@ public record PartitionReport(
      * @param faults of each register that was not linearizable, the smallest part that shows it
      * @param undecided registers for which the search was given up
      */
-    public record Judgement(List<String> faults, int undecided) {
+    public record CheckResult(List<String> faults, int undecided) {
         /** Whether every register was linearizable. */
         public boolean linearizable() {
             return faults.isEmpty() && undecided == 0;

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.bench;
 
 import coop.sahkar.coordinator.placement.Plan;
+import coop.sahkar.coordinator.placement.PlanInput;
 import coop.sahkar.coordinator.placement.PlanModel;
-import coop.sahkar.coordinator.placement.PlanView;
 import coop.sahkar.coordinator.placement.PlanWorker;
 import coop.sahkar.coordinator.placement.Planner;
 import coop.sahkar.coordinator.state.AssignedShard;
@@ -102,8 +102,8 @@ public final class PlannerBench {
     }
 
     private double plan() {
-        PlanView view =
-                new PlanView(
+        PlanInput view =
+                new PlanInput(
                         List.copyOf(workers.values()),
                         models,
                         placement,

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.bench;
 
-import coop.sahkar.deploy.bench.Histories.Outcome;
-import coop.sahkar.deploy.history.Action;
+import coop.sahkar.deploy.bench.HistoryRecorder.Outcome;
 import coop.sahkar.deploy.history.Operation;
+import coop.sahkar.deploy.history.RegisterAction;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
 import coop.sahkar.proto.v1.CreateKeyReply;
 import coop.sahkar.proto.v1.CreateKeyRequest;
@@ -38,7 +38,7 @@ final class RegisterClient {
 
     private final String name;
     private final Registers registers;
-    private final Histories histories;
+    private final HistoryRecorder histories;
     private final Supplier<AccountsBlockingStub> accounts;
     private final Supplier<Map<String, String>> policy;
     private final boolean onlyReads;
@@ -58,7 +58,7 @@ final class RegisterClient {
     RegisterClient(
             String name,
             Registers registers,
-            Histories histories,
+            HistoryRecorder histories,
             Supplier<AccountsBlockingStub> accounts,
             Supplier<Map<String, String>> policy,
             boolean onlyReads,
@@ -103,7 +103,7 @@ final class RegisterClient {
                 String value = settings.get(register);
                 if (value != null) {
                     seen.put(register, value);
-                    add(register, new Action.Read(value), called, returned);
+                    add(register, new RegisterAction.Read(value), called, returned);
                 }
             }
             histories.count(Outcome.ACKNOWLEDGED);
@@ -120,7 +120,7 @@ final class RegisterClient {
         long called = System.nanoTime();
         change(
                 () -> accounts.get().setPolicy(request),
-                returned -> add(register, new Action.Write(value), called, returned),
+                returned -> add(register, new RegisterAction.Write(value), called, returned),
                 RegisterClient::unexpected);
     }
 
@@ -136,14 +136,15 @@ final class RegisterClient {
         long called = System.nanoTime();
         change(
                 () -> accounts.get().setPolicy(request),
-                returned -> add(register, new Action.Swap(expected, value), called, returned),
+                returned ->
+                        add(register, new RegisterAction.Swap(expected, value), called, returned),
                 refused -> {
                     Matcher is = IS_NOT.matcher(String.valueOf(refused.getDescription()));
                     if (!is.find()) {
                         unexpected(refused);
                     }
                     seen.put(register, is.group(1));
-                    add(register, new Action.Read(is.group(1)), called, System.nanoTime());
+                    add(register, new RegisterAction.Read(is.group(1)), called, System.nanoTime());
                 });
     }
 
@@ -163,7 +164,7 @@ final class RegisterClient {
                         returned -> {
                             add(
                                     Registers.tierOf(account),
-                                    new Action.Write(tier),
+                                    new RegisterAction.Write(tier),
                                     called,
                                     returned);
                             if (returned == Operation.NEVER) {
@@ -171,14 +172,14 @@ final class RegisterClient {
                             }
                             add(
                                     Registers.key(label),
-                                    new Action.Swap(Registers.GONE, Registers.GOOD),
+                                    new RegisterAction.Swap(Registers.GONE, Registers.GOOD),
                                     called,
                                     returned);
                         },
                         _ -> // the account has keys enough; its tier may have changed before
                         add(
                                         Registers.tierOf(account),
-                                        new Action.Write(tier),
+                                        new RegisterAction.Write(tier),
                                         called,
                                         Operation.NEVER))
                 .map(CreateKeyReply::getKey)
@@ -194,7 +195,7 @@ final class RegisterClient {
                 returned ->
                         add(
                                 Registers.key(key.getLabel()),
-                                new Action.Write(Registers.GONE),
+                                new RegisterAction.Write(Registers.GONE),
                                 called,
                                 returned),
                 RegisterClient::unexpected);
@@ -219,10 +220,14 @@ final class RegisterClient {
                 }
             }
             tiers.forEach((account, tier) ->
-                    add(Registers.tierOf(account), new Action.Read(tier), called, returned));
+                    add(
+                            Registers.tierOf(account),
+                            new RegisterAction.Read(tier),
+                            called,
+                            returned));
             for (String label : recent) {
                 String value = good.contains(label) ? Registers.GOOD : Registers.GONE;
-                add(Registers.key(label), new Action.Read(value), called, returned);
+                add(Registers.key(label), new RegisterAction.Read(value), called, returned);
             }
             histories.count(Outcome.ACKNOWLEDGED);
         } catch (StatusRuntimeException e) {
@@ -261,7 +266,7 @@ final class RegisterClient {
         throw new BenchException("A coordinator said: %s".formatted(status));
     }
 
-    private void add(String register, Action action, long called, long returned) {
+    private void add(String register, RegisterAction action, long called, long returned) {
         histories.add(register, new Operation(name, action, called, returned));
     }
 

@@ -76,7 +76,7 @@ final class Registers {
     }
 
     /** A label for one more key, whose history begins. */
-    String newKey(Histories histories) {
+    String newKey(HistoryRecorder histories) {
         String label = "k%d-%d".formatted(run, keys.incrementAndGet());
         histories.begin(key(label), GONE);
         synchronized (recent) {

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.bench;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
@@ -32,7 +32,7 @@ public final class RoundingBench {
 
     private final LlamaModel model;
     private final LlamaStage stage;
-    private final Rows rows;
+    private final BatchInput rows;
     private final List<Double> moved = new ArrayList<>();
     private final List<Double> turned = new ArrayList<>();
 
@@ -42,16 +42,16 @@ public final class RoundingBench {
      * @param moved for each token, by how much the lead of the likeliest over the next changed
      * @param turned how large the lead was where another token became the likeliest
      */
-    public record Figures(List<Double> moved, List<Double> turned) {
-        public Figures {
+    public record Result(List<Double> moved, List<Double> turned) {
+        public Result {
             moved = List.copyOf(moved);
             turned = List.copyOf(turned);
         }
     }
 
     /** The two likeliest tokens, by how much the first leads. */
-    private record Choice(int best, int next, double lead) {
-        static Choice of(MemorySegment logits) {
+    private record TopTwo(int best, int next, double lead) {
+        static TopTwo of(MemorySegment logits) {
             int best = 0;
             int next = 1;
             for (int id = 1; id < logits.byteSize() / Float.BYTES; id++) {
@@ -62,14 +62,14 @@ public final class RoundingBench {
                     next = id;
                 }
             }
-            return new Choice(best, next, at(logits, best) - at(logits, next));
+            return new TopTwo(best, next, at(logits, best) - at(logits, next));
         }
     }
 
     private RoundingBench(LlamaModel model, LlamaStage stage, Arena arena) {
         this.model = model;
         this.stage = stage;
-        this.rows = new Rows(arena, WholeModel.CHUNK, model.width());
+        this.rows = new BatchInput(arena, BaselineModel.CHUNK, model.width());
     }
 
     /**
@@ -77,27 +77,27 @@ public final class RoundingBench {
      *
      * @param tokens of each answer at most
      */
-    public static Figures measure(LlamaLibrary library, Path file, int threads, int tokens)
+    public static Result measure(LlamaLibrary library, Path file, int threads, int tokens)
             throws StageException {
         try (LlamaModel model = LlamaModel.load(library, file, 0);
                 LlamaStage stage =
                         model.openStage(
                                 new Span(0, model.blocks()),
                                 model.blocks(),
-                                WholeModel.options(threads, PROMPT_TOKENS + tokens));
+                                BaselineModel.options(threads, PROMPT_TOKENS + tokens));
                 Arena arena = Arena.ofConfined()) {
             RoundingBench bench = new RoundingBench(model, stage, arena);
             for (String question : QUESTIONS) {
                 bench.answer("Question: %s\nAnswer:".formatted(question), tokens);
             }
-            return new Figures(bench.moved, bench.turned);
+            return new Result(bench.moved, bench.turned);
         }
     }
 
     private void answer(String prompt, int tokens) throws StageException {
         int[] text = model.vocabulary().tokenize(prompt, true, false);
         int begin = text.length;
-        List<Choice> choices = new ArrayList<>();
+        List<TopTwo> choices = new ArrayList<>();
         stage.truncate(0, 0);
         compute(text, 0, begin - 1, choices);
         while (choices.size() < tokens) {
@@ -110,14 +110,14 @@ public final class RoundingBench {
             compute(text, text.length - 1, text.length - 1, choices);
         }
         stage.truncate(0, 0);
-        List<Choice> again = new ArrayList<>();
+        List<TopTwo> again = new ArrayList<>();
         compute(text, 0, begin - 1, again);
         for (int i = 0; i < choices.size(); i++) {
             compare(choices.get(i), again.get(i));
         }
     }
 
-    private void compare(Choice once, Choice again) {
+    private void compare(TopTwo once, TopTwo again) {
         boolean same = once.best() == again.best();
         moved.add(same ? Math.abs(once.lead() - again.lead()) : once.lead() + again.lead());
         if (!same) {
@@ -126,17 +126,17 @@ public final class RoundingBench {
     }
 
     /** Computes a text from a position on; there are choices from another one on. */
-    private void compute(int[] text, int from, int firstChoice, List<Choice> choices)
+    private void compute(int[] text, int from, int firstChoice, List<TopTwo> choices)
             throws StageException {
-        for (int begin = from; begin < text.length; begin += WholeModel.CHUNK) {
-            int end = Math.min(begin + WholeModel.CHUNK, text.length);
+        for (int begin = from; begin < text.length; begin += BaselineModel.CHUNK) {
+            int end = Math.min(begin + BaselineModel.CHUNK, text.length);
             rows.clear();
             for (int at = begin; at < end; at++) {
                 rows.add(text[at], at, 0, at >= firstChoice);
             }
             stage.compute(rows);
             for (int at = Math.max(begin, firstChoice); at < end; at++) {
-                choices.add(Choice.of(stage.logits(at - begin)));
+                choices.add(TopTwo.of(stage.logits(at - begin)));
             }
         }
     }

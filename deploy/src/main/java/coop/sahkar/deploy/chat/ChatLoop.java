@@ -16,7 +16,7 @@ import org.jline.terminal.TerminalBuilder;
 /** Reads questions from the terminal and shows answers, until the person leaves. */
 public final class ChatLoop {
     /** How the person left. */
-    public enum Left {
+    public enum ExitReason {
         /** With /quit or Ctrl-D. */
         DONE,
         /** With Ctrl-C at an empty prompt, twice. */
@@ -46,12 +46,12 @@ public final class ChatLoop {
     }
 
     /** Runs until the person leaves. */
-    public Left run() throws IOException {
+    public ExitReason run() throws IOException {
         try (Terminal terminal = terminal()) {
             LineReader reader =
                     LineReaderBuilder.builder()
                             .terminal(terminal)
-                            .parser(new ContinuedLines())
+                            .parser(new LineContinuationParser())
                             .option(LineReader.Option.DISABLE_EVENT_EXPANSION, true)
                             .variable(LineReader.HISTORY_FILE, history)
                             .variable(LineReader.HISTORY_SIZE, HISTORY_LINES)
@@ -63,22 +63,22 @@ public final class ChatLoop {
             while (true) {
                 String typed;
                 try {
-                    typed = ContinuedLines.joined(reader.readLine("> ")).strip();
+                    typed = LineContinuationParser.joined(reader.readLine("> ")).strip();
                     warned = false;
                 } catch (UserInterruptException e) {
                     boolean empty = e.getPartialLine().isBlank();
                     if (empty && warned) {
-                        return Left.INTERRUPTED;
+                        return ExitReason.INTERRUPTED;
                     }
                     // One that was meant for an answer may come a moment too late.
                     warned = empty;
                     say(terminal, empty ? "Ctrl-C once more leaves, as does Ctrl-D." : "");
                     continue;
                 } catch (EndOfFileException e) {
-                    return Left.DONE;
+                    return ExitReason.DONE;
                 }
                 if (typed.equals("/quit") || typed.equals("/exit")) {
-                    return Left.DONE;
+                    return ExitReason.DONE;
                 }
                 take(terminal, typed);
             }
@@ -128,7 +128,7 @@ public final class ChatLoop {
                             terminal,
                             conversation
                                     .last()
-                                    .map(Stats::of)
+                                    .map(CompletionStats::of)
                                     .orElse("No answer is complete yet."));
             default -> say(terminal, "There is no " + name + ".\n" + HELP);
         }

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.coordinator.WholeFile;
+import coop.sahkar.coordinator.AtomicFiles;
 import coop.sahkar.coordinator.log.LogFormatException;
 import coop.sahkar.coordinator.log.PoolBackup;
 import coop.sahkar.proto.v1.BackupPart;
@@ -45,12 +45,12 @@ final class BackupCommand extends Subcommand {
                     ExitCode.FAILED, "What came is no backup: %s.".formatted(e.getMessage()), e);
         }
         try {
-            WholeFile.write(file.toAbsolutePath(), content);
+            AtomicFiles.write(file.toAbsolutePath(), content);
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "%s cannot be written (%s); what was there before is untouched."
-                            .formatted(file, FileFault.reason(e)),
+                            .formatted(file, FileErrors.reason(e)),
                     e);
         }
         out().println("%d bytes in %s".formatted(content.length, file));

@@ -1,24 +1,24 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.InferenceClient;
-import coop.sahkar.deploy.bench.Bench;
 import coop.sahkar.deploy.bench.BenchException;
 import coop.sahkar.deploy.bench.BenchPlan;
 import coop.sahkar.deploy.bench.BenchReport;
+import coop.sahkar.deploy.bench.ChainBench;
 import coop.sahkar.deploy.bench.DraftBench;
-import coop.sahkar.deploy.bench.GatewayFigures;
-import coop.sahkar.deploy.bench.LogFigures;
+import coop.sahkar.deploy.bench.GatewayReport;
+import coop.sahkar.deploy.bench.HttpServerBench;
+import coop.sahkar.deploy.bench.LogReport;
 import coop.sahkar.deploy.bench.PlannerBench;
 import coop.sahkar.deploy.bench.RoundingBench;
-import coop.sahkar.deploy.bench.ServedBench;
-import coop.sahkar.deploy.bench.SharedBench;
+import coop.sahkar.deploy.bench.SharedPrefixBench;
 import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.demo.DemoPool;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ModelSizes;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -166,19 +166,19 @@ final class BenchCommand extends Subcommand {
                     "Instead of a chain, time the planner: a made-up pool of 10,000 workers and 100 models, three of the workers replaced before each plan.")
     private boolean planner;
 
-    @Mixin private TurnsLoad turns = new TurnsLoad();
+    @Mixin private TurnsBenchOptions turns = new TurnsBenchOptions();
 
-    @Mixin private GatewayLoad gateway = new GatewayLoad();
+    @Mixin private GatewayBenchOptions gateway = new GatewayBenchOptions();
 
-    @Mixin private LogLoad log = new LogLoad();
+    @Mixin private LogBenchOptions log = new LogBenchOptions();
 
-    @Mixin private DraftLoad drafts = new DraftLoad();
+    @Mixin private DraftBenchOptions drafts = new DraftBenchOptions();
 
-    @Mixin private RoundingLoad rounding = new RoundingLoad();
+    @Mixin private RoundingBenchOptions rounding = new RoundingBenchOptions();
 
-    @Mixin private SharedLoad shared = new SharedLoad();
+    @Mixin private SharedPrefixBenchOptions shared = new SharedPrefixBenchOptions();
 
-    @Mixin private ServedLoad served = new ServedLoad();
+    @Mixin private ServerComparisonOptions served = new ServerComparisonOptions();
 
     @Override
     public Integer call() throws IOException, InterruptedException {
@@ -245,7 +245,7 @@ final class BenchCommand extends Subcommand {
     }
 
     private int gatewayUnderLoad() throws IOException, InterruptedException {
-        GatewayFigures figures = gateway.measure(orElse(tokens, TOKENS), this::step);
+        GatewayReport figures = gateway.measure(orElse(tokens, TOKENS), this::step);
         writeJson(figures);
         if (!"-".equals(json)) {
             out().print(figures.table());
@@ -255,14 +255,14 @@ final class BenchCommand extends Subcommand {
     }
 
     private int answersWithDrafts() throws IOException, InterruptedException {
-        DraftLoad.Questions asked =
-                new DraftLoad.Questions(
+        DraftBenchOptions.Workload asked =
+                new DraftBenchOptions.Workload(
                         drafts.draftModel(file == null), tokens, delayMillis, rounds);
         Map<String, DraftBench.Result> results =
                 drafts.measure(meaningful(), crew(), asked, this::step);
         writeJson(results);
         if (!"-".equals(json)) {
-            out().print(DraftLoad.table(results));
+            out().print(DraftBenchOptions.table(results));
             out().flush();
         }
         return ExitCode.OK;
@@ -271,22 +271,22 @@ final class BenchCommand extends Subcommand {
     private int chatsThatBeginAlike() throws IOException, InterruptedException {
         Path model = meaningful();
         int tokensShared = orElse(promptTokens, PROMPT_TOKENS / 2);
-        Map<String, SharedBench.Figures> figures =
+        Map<String, SharedPrefixBench.Result> figures =
                 shared.measure(model, crew(), tokensShared, served, this::step);
         writeJson(figures);
         if (!"-".equals(json)) {
-            out().print(SharedLoad.table(figures));
+            out().print(SharedPrefixBenchOptions.table(figures));
             out().flush();
         }
         return ExitCode.OK;
     }
 
     private int besideOtherServers() throws IOException, InterruptedException {
-        Map<String, ServedBench.Figures> figures =
+        Map<String, HttpServerBench.Result> figures =
                 served.measure(
                         meaningful(),
                         crew(),
-                        new ServedLoad.Questions(
+                        new ServerComparisonOptions.Workload(
                                 orElse(promptTokens, PROMPT_TOKENS / 2),
                                 orElse(tokens, TOKENS),
                                 sessions,
@@ -294,7 +294,7 @@ final class BenchCommand extends Subcommand {
                         this::step);
         writeJson(figures);
         if (!"-".equals(json)) {
-            out().print(ServedLoad.table(figures));
+            out().print(ServerComparisonOptions.table(figures));
             out().flush();
         }
         return ExitCode.OK;
@@ -302,11 +302,11 @@ final class BenchCommand extends Subcommand {
 
     /** A model whose words mean something. */
     private Path meaningful() {
-        return file == null ? Home.folder().resolve(BUNDLED_FILE) : file;
+        return file == null ? SahkarHome.folder().resolve(BUNDLED_FILE) : file;
     }
 
     private int logUnderLoad() throws IOException {
-        LogFigures figures = log.measure(this::step);
+        LogReport figures = log.measure(this::step);
         writeJson(figures);
         if (!"-".equals(json)) {
             out().print(figures.table());
@@ -397,7 +397,7 @@ final class BenchCommand extends Subcommand {
         for (String model : models(BUNDLED)) {
             int prompt = orElse(promptTokens, PROMPT_TOKENS);
             out().print(
-                            TurnsLoad.measure(
+                            TurnsBenchOptions.measure(
                                     model, pool -> serve(pool, model), prompt, rounds, this::step));
             out().flush();
         }
@@ -407,12 +407,12 @@ final class BenchCommand extends Subcommand {
     /** Starts the workers of a chain. */
     private Path serve(DemoPool pool, String shape) throws IOException, InterruptedException {
         Path model = model(pool, shape);
-        pool.serve(Home.launcher(), model, crew(), stages, this::step);
+        pool.serve(SahkarHome.launcher(), model, crew(), stages, this::step);
         return model;
     }
 
-    private DemoPool.Crew crew() {
-        return new DemoPool.Crew(stages, threads, 0, delayMillis > 0, llama);
+    private DemoPool.WorkerConfig crew() {
+        return new DemoPool.WorkerConfig(stages, threads, 0, delayMillis > 0, llama);
     }
 
     /** The named model, the bundled one, or one of random weights. */
@@ -421,12 +421,12 @@ final class BenchCommand extends Subcommand {
             return file;
         }
         if (shape.equals(BUNDLED)) {
-            return Home.folder().resolve(BUNDLED_FILE);
+            return SahkarHome.folder().resolve(BUNDLED_FILE);
         }
         TensorType stored = stored();
         Path model = pool.folder().resolve("random-%s-%s.gguf".formatted(shape, stored));
         step("writing a model of shape " + shape);
-        RandomModel.preset(shape, stored, 1).write(model, Progress.NONE);
+        RandomModel.preset(shape, stored, 1).write(model, ProgressListener.NONE);
         return model;
     }
 
@@ -441,7 +441,7 @@ final class BenchCommand extends Subcommand {
                         sessions,
                         delayMillis,
                         rounds);
-        try (Lifetime lifetime = new Lifetime()) {
+        try (ResourceScope lifetime = new ResourceScope()) {
             // A prompt that was said before is to be computed again, as llama.cpp does here.
             Policy policy =
                     Policy.DEFAULT.withKvPositions(plan.kvPositions()).withRestingSessions(0);
@@ -450,7 +450,7 @@ final class BenchCommand extends Subcommand {
             LlamaLibrary library = library(pool);
             Path model = serve(pool, shape);
             InferenceClient client = lifetime.add(pool.client());
-            return new Bench(plan, library, model, sizes(model), this::step).run(pool, client);
+            return new ChainBench(plan, library, model, sizes(model), this::step).run(pool, client);
         } catch (DemoException | BenchException | StageException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
@@ -458,18 +458,18 @@ final class BenchCommand extends Subcommand {
 
     private LlamaLibrary library(DemoPool pool) throws StageException {
         return llama == null
-                ? LlamaLibrary.bundled(Home.folder(), pool.folder().resolve("library"))
+                ? LlamaLibrary.bundled(SahkarHome.folder(), pool.folder().resolve("library"))
                 : LlamaLibrary.inDirectory(llama);
     }
 
     private void measureRounding(String shape) throws IOException, InterruptedException {
-        try (Lifetime lifetime = new Lifetime()) {
+        try (ResourceScope lifetime = new ResourceScope()) {
             DemoPool pool = lifetime.add(DemoPool.start(Policy.DEFAULT)); // for its folder
             Path model = model(pool, shape);
             step("computing answers twice");
-            RoundingBench.Figures figures =
+            RoundingBench.Result figures =
                     RoundingBench.measure(library(pool), model, threads, orElse(tokens, TOKENS));
-            out().println(RoundingLoad.table(shape, figures));
+            out().println(RoundingBenchOptions.table(shape, figures));
             out().flush();
         } catch (DemoException | StageException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);

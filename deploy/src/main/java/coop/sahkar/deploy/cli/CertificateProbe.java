@@ -35,7 +35,7 @@ final class CertificateProbe {
                 if (TlsFailures.isCertificateRejection(e)) {
                     return true;
                 }
-                if (!Unanswered.by(e)) {
+                if (!ConnectionDiagnosis.by(e)) {
                     return false;
                 }
             } finally {

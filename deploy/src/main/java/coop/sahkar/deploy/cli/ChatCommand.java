@@ -3,9 +3,9 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.chat.ChatLoop;
+import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.chat.Conversation;
-import coop.sahkar.deploy.chat.Stats;
-import coop.sahkar.deploy.terminal.Streams;
+import coop.sahkar.deploy.terminal.StandardStreams;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.util.List;
@@ -37,8 +37,8 @@ import picocli.CommandLine.Parameters;
             "Ctrl-C stops an answer, Ctrl-D leaves; at the prompt Ctrl-C leaves when pressed twice."
         })
 final class ChatCommand extends Subcommand {
-    @Mixin private PoolHere pool = new PoolHere();
-    @Mixin private KeyOption key = new KeyOption();
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
     @Mixin private ModelOption model = new ModelOption();
     @Mixin private SamplingOptions sampling = new SamplingOptions();
     @Mixin private FallbackOptions fallback = new FallbackOptions();
@@ -58,15 +58,17 @@ final class ChatCommand extends Subcommand {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
-        FallbackOptions.Chosen chosen = fallback.client(pool, key, model.name(), this::note);
+        FallbackOptions.ClientAndModel chosen =
+                fallback.client(pool, key, model.name(), this::note);
         try (InferenceClient client = chosen.client()) {
             Conversation conversation =
                     new Conversation(client, chosen.model(), system, sampling.options());
-            if (prompt.isEmpty() && Streams.inputIsTerminal()) {
+            if (prompt.isEmpty() && StandardStreams.inputIsTerminal()) {
                 return converse(conversation);
             }
             boolean piped = prompt.isEmpty() || prompt.equals(List.of("-"));
-            return answer(conversation, piped ? Piped.text().strip() : String.join(" ", prompt));
+            return answer(
+                    conversation, piped ? StdinPrompt.text().strip() : String.join(" ", prompt));
         }
     }
 
@@ -90,7 +92,7 @@ final class ChatCommand extends Subcommand {
         out.println();
         out.flush();
         if (stats) {
-            note(Stats.of(completion));
+            note(CompletionStats.of(completion));
         }
         return ExitCode.OK;
     }

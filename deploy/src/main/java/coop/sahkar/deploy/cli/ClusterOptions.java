@@ -17,7 +17,7 @@ import picocli.CommandLine.Mixin;
 final class ClusterOptions {
     private static final int TIMEOUT_SECONDS = 60;
 
-    @Mixin private PoolHere pool = new PoolHere();
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
 
     /** What the first coordinator says that answers. */
     <T> T first(Function<ClusterGrpc.ClusterBlockingStub, T> question) {
@@ -27,7 +27,7 @@ final class ClusterOptions {
     /** Where coordinators are that do not answer. */
     Set<String> silent(GroupReply group) throws InterruptedException {
         Map<String, Optional<PoolStatus>> answers =
-                OtherCoordinators.ask(gateways(group), pool.transport());
+                CoordinatorStatuses.ask(gateways(group), pool.transport());
         answers.values().removeIf(Optional::isPresent);
         return answers.keySet();
     }

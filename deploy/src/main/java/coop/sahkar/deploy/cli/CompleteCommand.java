@@ -4,7 +4,7 @@ import coop.sahkar.client.Completion;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.TokenStream;
-import coop.sahkar.deploy.chat.Stats;
+import coop.sahkar.deploy.chat.CompletionStats;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.util.LinkedHashMap;
@@ -33,8 +33,8 @@ import picocli.CommandLine.Parameters;
             "  sahkar complete --json --stop . \"A worker is\" | jq -r .text"
         })
 final class CompleteCommand extends Subcommand {
-    @Mixin private PoolHere pool = new PoolHere();
-    @Mixin private KeyOption key = new KeyOption();
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
     @Mixin private ModelOption model = new ModelOption();
     @Mixin private SamplingOptions sampling = new SamplingOptions();
     @Mixin private FallbackOptions fallback = new FallbackOptions();
@@ -54,8 +54,9 @@ final class CompleteCommand extends Subcommand {
     @Override
     public Integer call() throws IOException, InterruptedException {
         boolean piped = words.isEmpty() || words.equals(List.of("-"));
-        String text = piped ? Piped.text() : String.join(" ", words);
-        FallbackOptions.Chosen chosen = fallback.client(pool, key, model.name(), this::note);
+        String text = piped ? StdinPrompt.text() : String.join(" ", words);
+        FallbackOptions.ClientAndModel chosen =
+                fallback.client(pool, key, model.name(), this::note);
         try (InferenceClient client = chosen.client()) {
             InferenceRequest request =
                     InferenceRequest.prompt(chosen.model(), text).with(sampling.options());
@@ -65,7 +66,7 @@ final class CompleteCommand extends Subcommand {
             }
             out().flush();
             if (stats) {
-                note(Stats.of(completion));
+                note(CompletionStats.of(completion));
             }
         }
         return ExitCode.OK;

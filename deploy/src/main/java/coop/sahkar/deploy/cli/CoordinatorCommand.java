@@ -59,7 +59,7 @@ import picocli.CommandLine.Parameters;
 final class CoordinatorCommand extends Subcommand {
     private static final String FIRST_ID = "coordinator";
 
-    @Mixin private CoordinatorRun run = new CoordinatorRun();
+    @Mixin private CoordinatorRunner run = new CoordinatorRunner();
 
     @Override
     public Integer call() throws InterruptedException {
@@ -83,7 +83,7 @@ final class CoordinatorCommand extends Subcommand {
                 "What comes next: 'sahkar identity token' lets workers, coordinators and publishers in. To start it again, leave out 'init'."
             })
     static final class Init extends Subcommand {
-        @Mixin private CoordinatorRun run = new CoordinatorRun();
+        @Mixin private CoordinatorRunner run = new CoordinatorRunner();
 
         @Option(
                 names = "--name",
@@ -127,8 +127,8 @@ final class CoordinatorCommand extends Subcommand {
     static final class Join extends Subcommand {
         private static final int DRAWN_BYTES = 3;
 
-        @Mixin private CoordinatorRun run = new CoordinatorRun();
-        @Mixin private TokenOption token = new TokenOption();
+        @Mixin private CoordinatorRunner run = new CoordinatorRunner();
+        @Mixin private JoinTokenOption token = new JoinTokenOption();
 
         @Parameters(
                 paramLabel = "HOST:PORT",
@@ -142,11 +142,12 @@ final class CoordinatorCommand extends Subcommand {
             new SecureRandom().nextBytes(drawn);
             String newId = FIRST_ID + "-" + HexFormat.of().formatHex(drawn);
             try {
-                CoordinatorAddress gateway = PoolAddress.read(through);
+                CoordinatorAddress gateway = CoordinatorAddressParser.read(through);
                 run.join(token.token(), newId, this::note);
-                if (!Membership.in(run.place()).present()
-                        && (PoolAddress.encrypted(through)
-                                || WhoAnswers.at(gateway, run.time()) == WhoAnswers.ENCRYPTED)) {
+                if (!NodeMembership.in(run.place()).present()
+                        && (CoordinatorAddressParser.encrypted(through)
+                                || AddressProbe.at(gateway, run.time())
+                                        == AddressProbe.ENCRYPTED)) {
                     throw new CommandFailure(
                             ExitCode.FAILED,
                             "The coordinator at %s speaks encrypted only: join with a token, --join FILE; 'sahkar identity token --role coordinator' on its machine makes one."
@@ -169,7 +170,7 @@ final class CoordinatorCommand extends Subcommand {
     static final class Status extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
 
-        @Mixin private FormOption form = new FormOption();
+        @Mixin private OutputOption form = new OutputOption();
 
         @Override
         public Integer call() throws InterruptedException {
@@ -189,7 +190,7 @@ final class CoordinatorCommand extends Subcommand {
             })
     static final class Transfer extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
-        @Mixin private FormOption form = new FormOption();
+        @Mixin private OutputOption form = new OutputOption();
 
         @Parameters(
                 paramLabel = "ID",
@@ -217,7 +218,7 @@ final class CoordinatorCommand extends Subcommand {
             })
     static final class Remove extends Subcommand {
         @Mixin private ClusterOptions pool = new ClusterOptions();
-        @Mixin private FormOption form = new FormOption();
+        @Mixin private OutputOption form = new OutputOption();
 
         @Parameters(paramLabel = "ID", description = "Which one, as 'status' shows it.")
         private String id = "";

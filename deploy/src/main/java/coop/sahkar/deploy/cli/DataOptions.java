@@ -25,7 +25,7 @@ final class DataOptions {
 
     /** Where the folder for {@code part} is, or would be. */
     Path place(String part) {
-        Path base = data == null ? Folders.data(System.getenv()) : data;
+        Path base = data == null ? XdgFolders.data(System.getenv()) : data;
         return base.resolve(part).toAbsolutePath();
     }
 
@@ -38,7 +38,7 @@ final class DataOptions {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "The data folder %s cannot be made (%s); choose another with --data."
-                            .formatted(folder, FileFault.reason(e)),
+                            .formatted(folder, FileErrors.reason(e)),
                     e);
         }
     }

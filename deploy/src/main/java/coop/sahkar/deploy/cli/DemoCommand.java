@@ -3,12 +3,12 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.chat.ChatLoop;
+import coop.sahkar.deploy.chat.CompletionStats;
 import coop.sahkar.deploy.chat.Conversation;
-import coop.sahkar.deploy.chat.Stats;
-import coop.sahkar.deploy.demo.Chaos;
+import coop.sahkar.deploy.demo.ChaosRunner;
 import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.demo.DemoPool;
-import coop.sahkar.deploy.terminal.Streams;
+import coop.sahkar.deploy.terminal.StandardStreams;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.time.Time;
@@ -114,17 +114,21 @@ final class DemoCommand extends Subcommand {
             throw new CommandFailure(ExitCode.USAGE, "--kills and --tokens go with --chaos.");
         }
         Time time = timeouts.time();
-        String chosen = model == null ? Home.folder().resolve(BUNDLED).toString() : model;
+        String chosen = model == null ? SahkarHome.folder().resolve(BUNDLED).toString() : model;
         long begun = System.nanoTime();
-        try (Lifetime lifetime = new Lifetime()) {
+        try (ResourceScope lifetime = new ResourceScope()) {
             ModelOrigin origin = open(chosen, lifetime);
-            Path launcher = Home.launcher();
+            Path launcher = SahkarHome.launcher();
             step("starting a coordinator");
             DemoPool pool = lifetime.add(DemoPool.start(policy(), null, time));
             int stages = chaos ? Math.min(CHAOS_STAGES, crew) : crew;
             reportLibrary(
                     pool.startWorkers(
-                            launcher, origin, new DemoPool.Crew(crew, 1), stages, this::step));
+                            launcher,
+                            origin,
+                            new DemoPool.WorkerConfig(crew, 1),
+                            stages,
+                            this::step));
             pool.publish(origin, stages, this::step);
             if (!chaos && !prompt.isEmpty()) {
                 pool.freezePlacement();
@@ -149,13 +153,14 @@ final class DemoCommand extends Subcommand {
     private void reportLibrary(String library) {
         note("demo: workers use " + library);
         if (LlamaRelease.named(library) == LlamaRelease.B4916) {
-            LlamaLibrary.fallbackWarning(Home.folder())
+            LlamaLibrary.fallbackWarning(SahkarHome.folder())
                     .ifPresent(warning -> note("demo: " + warning));
         }
     }
 
-    private ModelOrigin open(String named, Lifetime lifetime) throws InterruptedException {
-        return lifetime.add(NamedModel.open(named, System.getenv(), line -> note("demo: " + line)));
+    private ModelOrigin open(String named, ResourceScope lifetime) throws InterruptedException {
+        return lifetime.add(
+                ModelLocator.open(named, System.getenv(), line -> note("demo: " + line)));
     }
 
     /** Answers that outlive workers are short, so a second copy of each part needs little room. */
@@ -163,10 +168,11 @@ final class DemoCommand extends Subcommand {
         return chaos ? Policy.DEFAULT.withKvPositions(CHAOS_POSITIONS) : Policy.DEFAULT;
     }
 
-    private int strike(DemoPool pool, InferenceClient client, Lifetime lifetime)
+    private int strike(DemoPool pool, InferenceClient client, ResourceScope lifetime)
             throws InterruptedException {
-        Chaos struck = lifetime.add(new Chaos(pool, client, tokens == null ? 0 : tokens));
-        ChaosShow show = lifetime.add(new ChaosShow(struck, out(), this::note));
+        ChaosRunner struck =
+                lifetime.add(new ChaosRunner(pool, client, tokens == null ? 0 : tokens));
+        ChaosDemo show = lifetime.add(new ChaosDemo(struck, out(), this::note));
         String question = String.join(" ", prompt);
         int usual = question.isEmpty() ? Integer.MAX_VALUE : CHAOS_ROUNDS;
         if (question.isEmpty() && kills == null) {
@@ -189,11 +195,11 @@ final class DemoCommand extends Subcommand {
                 });
         out.println();
         out.flush();
-        conversation.last().map(Stats::of).ifPresent(this::note);
+        conversation.last().map(CompletionStats::of).ifPresent(this::note);
         return ExitCode.OK;
     }
 
-    private int stay(DemoPool pool, Conversation conversation, Lifetime lifetime)
+    private int stay(DemoPool pool, Conversation conversation, ResourceScope lifetime)
             throws IOException, InterruptedException {
         note("");
         note(pool.picture());
@@ -208,7 +214,7 @@ final class DemoCommand extends Subcommand {
                   sahkar status --coordinator %s
                 """
                         .formatted(pool.url(), name(pool.modelId()), pool.address()));
-        if (!Streams.inputIsTerminal()) {
+        if (!StandardStreams.inputIsTerminal()) {
             note("Running until Ctrl-C.");
             lifetime.await();
             return ExitCode.OK;

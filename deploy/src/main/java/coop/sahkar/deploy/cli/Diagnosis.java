@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.deploy.cli.Finding.Urgency;
-import coop.sahkar.deploy.cli.Holders.Blocks;
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.cli.LayerCoverage.Layers;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.proto.v1.ModelCoverage;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.ReachState;
@@ -34,15 +34,15 @@ final class Diagnosis {
     private static final Duration OLD_BACKUP = Duration.ofHours(49);
     private static final int RESTLESS = 4;
 
-    private final Symptoms seen;
+    private final HealthSnapshot seen;
     private final List<Finding> findings = new ArrayList<>();
 
-    private Diagnosis(Symptoms seen) {
+    private Diagnosis(HealthSnapshot seen) {
         this.seen = seen;
     }
 
     /** Everything that is wrong, the most urgent first. */
-    static List<Finding> of(Symptoms seen) {
+    static List<Finding> of(HealthSnapshot seen) {
         Diagnosis diagnosis = new Diagnosis(seen);
         diagnosis.disks();
         seen.coordinators().forEach(diagnosis::clock);
@@ -60,7 +60,7 @@ final class Diagnosis {
         return diagnosis.findings.stream().sorted(Comparator.comparing(Finding::urgency)).toList();
     }
 
-    private void add(Urgency urgency, Fault fault, Map<String, Object> values) {
+    private void add(Urgency urgency, FindingType fault, Map<String, Object> values) {
         findings.add(Finding.of(urgency, fault, values));
     }
 
@@ -69,23 +69,23 @@ final class Diagnosis {
     }
 
     private void unanswered(String sentence) {
-        String mend = Fault.UNANSWERED.mend();
+        String mend = FindingType.UNANSWERED.mend();
         if (sentence.contains("speaks encrypted only")) {
             mend = "sahkar doctor --ca FILE";
         } else if (sentence.contains("nothing listens there")) {
-            mend = Fault.COORDINATOR_SILENT.mend();
+            mend = FindingType.COORDINATOR_SILENT.mend();
         }
         Map<String, Object> reason = Map.of("reason", withoutEnd(sentence));
-        findings.add(Finding.of(Urgency.NOW, Fault.UNANSWERED, mend, reason));
+        findings.add(Finding.of(Urgency.NOW, FindingType.UNANSWERED, mend, reason));
     }
 
     private void disks() {
-        for (Symptoms.Disk disk : seen.disks()) {
+        for (HealthSnapshot.Disk disk : seen.disks()) {
             if (disk.freeBytes() < SCARCE_BYTES) {
                 boolean full = disk.freeBytes() < FULL_BYTES;
                 add(
                         full ? Urgency.NOW : Urgency.SOON,
-                        full ? Fault.DISK_FULL : Fault.DISK_FILLS,
+                        full ? FindingType.DISK_FULL : FindingType.DISK_FILLS,
                         Map.of("folder", disk.folder().toString(), "free_bytes", disk.freeBytes()));
             }
         }
@@ -100,57 +100,60 @@ final class Diagnosis {
         if (off >= CLOCK_DRIFTS_MILLIS) {
             add(
                     off >= CLOCK_OFF_MILLIS ? Urgency.NOW : Urgency.LATER,
-                    ahead > 0 ? Fault.CLOCK_AHEAD : Fault.CLOCK_BEHIND,
+                    ahead > 0 ? FindingType.CLOCK_AHEAD : FindingType.CLOCK_BEHIND,
                     Map.of("off_millis", off, "coordinator", pool.getCoordinatorId()));
         }
     }
 
     private void certificates() {
-        for (Symptoms.Certificate certificate : seen.certificates()) {
+        for (HealthSnapshot.Certificate certificate : seen.certificates()) {
             Duration left = Duration.between(seen.now(), certificate.ends());
             if (left.compareTo(NOT_RENEWED) < 0) {
                 boolean over = left.isNegative();
                 add(
                         over ? Urgency.NOW : Urgency.SOON,
-                        over ? Fault.CERTIFICATE_EXPIRED : Fault.CERTIFICATE_ENDS,
+                        over ? FindingType.CERTIFICATE_EXPIRED : FindingType.CERTIFICATE_ENDS,
                         Map.of("node", certificate.node(), "day", day(certificate.ends())));
             }
         }
     }
 
     private void refused() {
-        for (Symptoms.Certificate certificate : seen.refused()) {
+        for (HealthSnapshot.Certificate certificate : seen.refused()) {
             if (certificate.ends().isAfter(seen.now())) {
                 String folder = certificate.folder().toString();
                 add(
                         Urgency.NOW,
-                        Fault.CERTIFICATE_REFUSED,
+                        FindingType.CERTIFICATE_REFUSED,
                         Map.of("node", certificate.node(), "folder", folder));
             }
         }
     }
 
     private static String day(Instant at) {
-        return Amounts.moment(at.toEpochMilli()).replaceFirst("T.*", "");
+        return HumanFormat.moment(at.toEpochMilli()).replaceFirst("T.*", "");
     }
 
     private void pool(PoolStatus pool) {
         if (pool.getLeaderId().isEmpty()) {
-            add(Urgency.NOW, Fault.NO_MAJORITY, Map.of("coordinator", pool.getCoordinatorId()));
+            add(
+                    Urgency.NOW,
+                    FindingType.NO_MAJORITY,
+                    Map.of("coordinator", pool.getCoordinatorId()));
         }
-        Holders holders = new Holders(pool);
+        LayerCoverage holders = new LayerCoverage(pool);
         boolean lacks = !holders.missing().isEmpty();
         pool.getWorkersList().forEach(worker -> excluded(worker, lacks));
-        for (Blocks blocks : holders.missing()) {
+        for (Layers blocks : holders.missing()) {
             String why = why(pool, blocks.modelId());
             Map<String, Object> values =
                     Map.of("blocks", blocks.spans(), "model", blocks.model(), "reason", why);
-            findings.add(Finding.of(Urgency.NOW, Fault.BLOCKS_UNSERVED, served(why), values));
+            findings.add(Finding.of(Urgency.NOW, FindingType.BLOCKS_UNSERVED, served(why), values));
         }
-        for (Blocks blocks : holders.single()) {
+        for (Layers blocks : holders.single()) {
             add(
                     Urgency.SOON,
-                    Fault.BLOCKS_AT_ONE_WORKER,
+                    FindingType.BLOCKS_AT_ONE_WORKER,
                     Map.of("blocks", blocks.spans(), "model", blocks.model()));
         }
         pool.getWorkersList().forEach(this::worker);
@@ -166,13 +169,13 @@ final class Diagnosis {
         causes.forEach((modelId, cause) ->
                 add(
                         Urgency.NOW,
-                        Fault.MODEL_FAILING,
+                        FindingType.MODEL_FAILING,
                         Map.of("model", StatusReport.name(modelId), "reason", withoutEnd(cause))));
     }
 
     private void silent(String address, Optional<PoolStatus> answer) {
         if (answer.isEmpty()) {
-            add(Urgency.SOON, Fault.COORDINATOR_SILENT, Map.of("address", address));
+            add(Urgency.SOON, FindingType.COORDINATOR_SILENT, Map.of("address", address));
         }
     }
 
@@ -180,7 +183,7 @@ final class Diagnosis {
         if (!pool.getSoftware().equals(seen.software())) {
             add(
                     Urgency.LATER,
-                    Fault.COORDINATOR_VERSION,
+                    FindingType.COORDINATOR_VERSION,
                     Map.of(
                             "coordinator",
                             pool.getCoordinatorId(),
@@ -202,7 +205,7 @@ final class Diagnosis {
         others.forEach((version, workers) ->
                 add(
                         Urgency.LATER,
-                        Fault.WORKER_VERSION,
+                        FindingType.WORKER_VERSION,
                         Map.of(
                                 "workers",
                                 workers,
@@ -237,7 +240,9 @@ final class Diagnosis {
         }
         boolean comes =
                 Stream.of(" is fetching ", " is loading ", "in a moment").anyMatch(why::contains);
-        return comes ? "wait; sahkar status shows how far it is" : Fault.BLOCKS_UNSERVED.mend();
+        return comes
+                ? "wait; sahkar status shows how far it is"
+                : FindingType.BLOCKS_UNSERVED.mend();
     }
 
     /** That of another machine matters where blocks are lacking: it may be why. */
@@ -247,7 +252,7 @@ final class Diagnosis {
         if (!worker.getExcluded().isEmpty() && (own || lacks)) {
             add(
                     lacks ? Urgency.NOW : Urgency.SOON,
-                    own ? Fault.OWN_WORKER_EXCLUDED : Fault.WORKER_EXCLUDED,
+                    own ? FindingType.OWN_WORKER_EXCLUDED : FindingType.WORKER_EXCLUDED,
                     Map.of("worker", id, "reason", withoutEnd(worker.getExcluded())));
         }
     }
@@ -257,7 +262,7 @@ final class Diagnosis {
         if (worker.getAttachments() >= RESTLESS) {
             add(
                     Urgency.SOON,
-                    Fault.WORKER_RESTLESS,
+                    FindingType.WORKER_RESTLESS,
                     Map.of("worker", id, "times", worker.getAttachments()));
         }
         if (!id.equals(seen.workerId())) {
@@ -266,17 +271,20 @@ final class Diagnosis {
         String endpoint = worker.getHello().getEndpoint();
         Map<String, Object> address = Map.of("address", endpoint);
         if (worker.getReach() == ReachState.REACH_STATE_UNREACHABLE) {
-            add(Urgency.SOON, Fault.WORKER_UNREACHABLE, address);
+            add(Urgency.SOON, FindingType.WORKER_UNREACHABLE, address);
         } else if (worker.getReach() == ReachState.REACH_STATE_RELAYED) {
             boolean hidden = Endpoint.hidden(endpoint);
-            add(Urgency.LATER, hidden ? Fault.WORKER_AT_LOOPBACK : Fault.WORKER_RELAYED, address);
+            add(
+                    Urgency.LATER,
+                    hidden ? FindingType.WORKER_AT_LOOPBACK : FindingType.WORKER_RELAYED,
+                    address);
         }
         long promised = worker.getHello().getMemoryBytes();
         long there = seen.machine().memoryBytes();
         if (promised > there) {
             add(
                     Urgency.SOON,
-                    Fault.MEMORY_PROMISED,
+                    FindingType.MEMORY_PROMISED,
                     Map.of("promised_bytes", promised, "memory_bytes", there));
         }
     }
@@ -286,12 +294,12 @@ final class Diagnosis {
             return;
         }
         if (seen.backup().isEmpty()) {
-            add(Urgency.LATER, Fault.BACKUP_MISSING, Map.of());
+            add(Urgency.LATER, FindingType.BACKUP_MISSING, Map.of());
             return;
         }
         Instant newest = seen.backup().get();
         if (Duration.between(newest, seen.now()).compareTo(OLD_BACKUP) > 0) {
-            add(Urgency.LATER, Fault.BACKUP_OLD, Map.of("day", day(newest)));
+            add(Urgency.LATER, FindingType.BACKUP_OLD, Map.of("day", day(newest)));
         }
     }
 }

@@ -25,7 +25,7 @@ import picocli.CommandLine.Option;
         },
         footer = {"", "Examples:", "  sahkar doctor", "  sahkar doctor --data /srv/sahkar --json"})
 final class DoctorCommand extends Subcommand {
-    @Mixin private PoolHere pool = new PoolHere();
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
 
     @Option(
             names = "--backups",
@@ -34,7 +34,7 @@ final class DoctorCommand extends Subcommand {
                     "Where this machine's coordinator keeps backups, if it was started with --backup.")
     private @Nullable Path backups;
 
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Override
     public Integer call() throws InterruptedException {
@@ -55,9 +55,9 @@ final class DoctorCommand extends Subcommand {
                         .collect(Collectors.joining(System.lineSeparator()));
     }
 
-    private Symptoms look() throws InterruptedException {
+    private HealthSnapshot look() throws InterruptedException {
         Path named = pool.data();
-        Path data = (named == null ? Folders.data(System.getenv()) : named).toAbsolutePath();
+        Path data = (named == null ? XdgFolders.data(System.getenv()) : named).toAbsolutePath();
         Optional<PoolStatus> status = Optional.empty();
         String unanswered = "";
         try {
@@ -65,7 +65,7 @@ final class DoctorCommand extends Subcommand {
         } catch (CommandFailure away) {
             unanswered = String.valueOf(away.getMessage());
         }
-        return Symptoms.here(
+        return HealthSnapshot.here(
                 data,
                 backups == null ? data.resolve("backups") : backups,
                 VersionCommand.software(),
@@ -78,7 +78,7 @@ final class DoctorCommand extends Subcommand {
     /** Whether a coordinator that answers everybody does not answer a node of this machine. */
     private boolean refused(Path node) {
         try {
-            var _ = PoolCalls.status(pool.addresses(), Membership.in(node).transport());
+            var _ = PoolCalls.status(pool.addresses(), NodeMembership.in(node).transport());
             return false;
         } catch (CommandFailure no) {
             return true;
@@ -96,7 +96,7 @@ final class DoctorCommand extends Subcommand {
             addresses = pool.addresses().stream().map(CoordinatorAddress::toString).toList();
         }
         Map<String, Optional<PoolStatus>> answers =
-                OtherCoordinators.ask(addresses, pool.transport());
+                CoordinatorStatuses.ask(addresses, pool.transport());
         String known = first.getCoordinatorId();
         answers.values()
                 .removeIf(one -> one.map(PoolStatus::getCoordinatorId).equals(Optional.of(known)));

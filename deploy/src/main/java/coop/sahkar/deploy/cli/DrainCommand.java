@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.deploy.cli.Holders.Blocks;
+import coop.sahkar.deploy.cli.LayerCoverage.Layers;
 import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.worker.agent.WorkerException;
 import coop.sahkar.worker.agent.WorkerIdentity;
@@ -89,7 +89,7 @@ final class DrainCommand extends Subcommand {
 
     /** What would be missing without the worker. */
     static Optional<String> only(PoolStatus now, String id) {
-        List<Blocks> only = new Holders(now).onlyAt(id);
+        List<Layers> only = new LayerCoverage(now).onlyAt(id);
         return only.isEmpty()
                 ? Optional.empty()
                 : Optional.of(
@@ -102,16 +102,16 @@ final class DrainCommand extends Subcommand {
         if (after.isEmpty()) {
             return "It has left; no coordinator answers that could say whether something is missing now";
         }
-        List<Blocks> missing = new ArrayList<>(new Holders(after.get()).missingWithout(id));
-        before.ifPresent(earlier -> missing.removeAll(new Holders(earlier).missing()));
+        List<Layers> missing = new ArrayList<>(new LayerCoverage(after.get()).missingWithout(id));
+        before.ifPresent(earlier -> missing.removeAll(new LayerCoverage(earlier).missing()));
         return missing.isEmpty()
                 ? "It has left"
                 : "It has left, and nobody serves %s now: 'sahkar worker' brings it back, and 'sahkar status' says what others lack"
                         .formatted(joined(missing));
     }
 
-    private static String joined(List<Blocks> blocks) {
-        return blocks.stream().map(Blocks::toString).collect(Collectors.joining("; "));
+    private static String joined(List<Layers> blocks) {
+        return blocks.stream().map(Layers::toString).collect(Collectors.joining("; "));
     }
 
     private static Optional<Long> runningIn(Path folder) {

@@ -23,7 +23,7 @@ final class ExposeOption {
     }
 
     /** Checks where a node listens, which it may do because it did so before. */
-    void check(KeptAddresses node, boolean encrypted) {
+    void check(SavedAddresses node, boolean encrypted) {
         try {
             check(List.of(node.listen()), encrypted);
         } catch (CommandFailure exposed) {

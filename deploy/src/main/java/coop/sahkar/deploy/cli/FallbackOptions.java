@@ -41,7 +41,7 @@ final class FallbackOptions {
     private boolean allowContinuing;
 
     /** A client and the model to name to it. */
-    record Chosen(InferenceClient client, String model) {}
+    record ClientAndModel(InferenceClient client, String model) {}
 
     /**
      * The pool with what stands behind it; the pool alone when nothing does.
@@ -49,12 +49,12 @@ final class FallbackOptions {
      * @param named a model; empty for the pool's only one
      * @param note hears what happens while a hub's model is brought into the pool
      */
-    Chosen client(PoolOptions pool, KeyOption key, String named, Consumer<String> note)
+    ClientAndModel client(PoolOptions pool, ApiKeyOption key, String named, Consumer<String> note)
             throws InterruptedException {
         if (fallbacks.isEmpty()) {
             InferenceClient client = pool.client(key.text());
             try {
-                return new Chosen(client, model(named, pool, client, note));
+                return new ClientAndModel(client, model(named, pool, client, note));
             } catch (RuntimeException | InterruptedException e) {
                 client.close();
                 throw e;
@@ -72,7 +72,7 @@ final class FallbackOptions {
         fallbacks.forEach(who -> providers.add(provider(who, model)));
         Policy policy = allowTraining ? Policy.FALLBACK.allowTraining() : Policy.FALLBACK;
         try {
-            return new Chosen(
+            return new ClientAndModel(
                     InferenceClient.builder()
                             .providers(providers.toArray(Provider[]::new))
                             .policy(allowContinuing ? policy.allowContinuing() : policy)
@@ -89,7 +89,9 @@ final class FallbackOptions {
         if (named.isBlank()) {
             return PoolCalls.onlyModel(client);
         }
-        return AskedModel.atHub(named) ? AskedModel.id(named, pool, client, note) : named;
+        return HubModelResolver.atHub(named)
+                ? HubModelResolver.id(named, pool, client, note)
+                : named;
     }
 
     /** Empty when the pool is away: then only fallbacks can answer, with their own models. */

@@ -5,17 +5,17 @@ import coop.sahkar.deploy.bench.BenchException;
 import coop.sahkar.deploy.bench.CoordinatorFaultBench;
 import coop.sahkar.deploy.bench.CoordinatorFaultReport;
 import coop.sahkar.deploy.bench.FaultBench;
+import coop.sahkar.deploy.bench.FaultPrompt;
 import coop.sahkar.deploy.bench.FaultReport;
 import coop.sahkar.deploy.bench.PartitionBench;
 import coop.sahkar.deploy.bench.PartitionReport;
-import coop.sahkar.deploy.bench.Story;
 import coop.sahkar.deploy.demo.ClusterPool;
 import coop.sahkar.deploy.demo.DemoException;
 import coop.sahkar.deploy.demo.DemoPool;
-import coop.sahkar.deploy.judge.WitnessException;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.judge.VerificationException;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.governance.Policy;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
@@ -92,9 +92,9 @@ final class FaultsCommand extends Subcommand {
             description = "Strike no more after so long, and tell what was seen until then.")
     private int minutes;
 
-    @ArgGroup private @Nullable OtherBlow other;
+    @ArgGroup private @Nullable FaultOptions other;
 
-    private static final class OtherBlow {
+    private static final class FaultOptions {
         @Option(
                 names = "--stop",
                 description =
@@ -113,11 +113,13 @@ final class FaultsCommand extends Subcommand {
                         "Lose what a stage sends to the next one, and not what comes back, instead. The workers get network namespaces, for which it has to be run as root, with iproute2 and iptables there.")
         private boolean cut;
 
-        FaultBench.Blow blow() {
+        FaultBench.FaultType blow() {
             if (leave) {
-                return FaultBench.Blow.LEAVE;
+                return FaultBench.FaultType.LEAVE;
             }
-            return cut ? FaultBench.Blow.CUT : stop ? FaultBench.Blow.STOP : FaultBench.Blow.KILL;
+            return cut
+                    ? FaultBench.FaultType.CUT
+                    : stop ? FaultBench.FaultType.STOP : FaultBench.FaultType.KILL;
         }
     }
 
@@ -168,9 +170,9 @@ final class FaultsCommand extends Subcommand {
                     "With --coordinators: answers, or with --partitions clients, at once. Default: 20.")
     private int readers;
 
-    @ArgGroup private @Nullable OtherModel instead;
+    @ArgGroup private @Nullable ModelOptions instead;
 
-    private static final class OtherModel {
+    private static final class ModelOptions {
         @Option(
                 names = "--model",
                 paramLabel = "FILE.gguf",
@@ -249,15 +251,15 @@ final class FaultsCommand extends Subcommand {
     }
 
     private int cutCoordinators() throws IOException, InterruptedException {
-        try (Lifetime lifetime = new Lifetime()) {
-            SmallInternet internet = lifetime.add(internet("--partitions"));
+        try (ResourceScope lifetime = new ResourceScope()) {
+            NamespaceNetwork internet = lifetime.add(internet("--partitions"));
             step("starting %d coordinators".formatted(coordinators));
-            ClusterPool pool = lifetime.add(ClusterPool.start(Home.launcher(), internet));
+            ClusterPool pool = lifetime.add(ClusterPool.start(SahkarHome.launcher(), internet));
             for (int i = 2; i <= coordinators; i++) {
                 pool.add("c" + i);
             }
-            PartitionBench.Reads reads =
-                    localReads ? PartitionBench.Reads.LOCAL : PartitionBench.Reads.LATEST;
+            PartitionBench.ReadMode reads =
+                    localReads ? PartitionBench.ReadMode.LOCAL : PartitionBench.ReadMode.LATEST;
             PartitionReport report =
                     new PartitionBench(pool, internet, readers, reads, new Random(seed), this::step)
                             .run(blows, Duration.ofMinutes(minutes));
@@ -273,13 +275,13 @@ final class FaultsCommand extends Subcommand {
     }
 
     private int killCoordinators() throws IOException, InterruptedException {
-        try (Lifetime lifetime = new Lifetime()) {
+        try (ResourceScope lifetime = new ResourceScope()) {
             step("starting %d coordinators and %d workers".formatted(coordinators, WORKERS));
-            ClusterPool pool = lifetime.add(ClusterPool.start(Home.launcher()));
+            ClusterPool pool = lifetime.add(ClusterPool.start(SahkarHome.launcher()));
             for (int i = 2; i <= coordinators && !changeMembers; i++) {
                 pool.add("c" + i);
             }
-            pool.serve(Home.folder().resolve(BUNDLED), WORKERS, STAGES);
+            pool.serve(SahkarHome.folder().resolve(BUNDLED), WORKERS, STAGES);
             CoordinatorFaultReport report =
                     new CoordinatorFaultBench(pool, readers, tokens, new Random(seed), this::step)
                             .run(
@@ -305,16 +307,19 @@ final class FaultsCommand extends Subcommand {
                 Policy.DEFAULT
                         .withKvPositions(context + tokens + KV_SPARE)
                         .withRestingSessions(0); // each answer begins at its prompt's first token
-        try (Lifetime lifetime = new Lifetime()) {
-            FaultBench.Blow blow = other == null ? FaultBench.Blow.KILL : other.blow();
-            SmallInternet internet =
-                    blow == FaultBench.Blow.CUT ? lifetime.add(internet("--cut")) : null;
+        try (ResourceScope lifetime = new ResourceScope()) {
+            FaultBench.FaultType blow = other == null ? FaultBench.FaultType.KILL : other.blow();
+            NamespaceNetwork internet =
+                    blow == FaultBench.FaultType.CUT ? lifetime.add(internet("--cut")) : null;
             DemoPool pool = lifetime.add(DemoPool.start(policy, internet, timeouts.time()));
             pool.useRemoteCodecs();
-            Path launcher = Home.launcher();
+            Path launcher = SahkarHome.launcher();
             pool.serve(launcher, model(pool), crew(blow), STAGES, this::step);
             InferenceClient client = lifetime.add(pool.client());
-            Story story = instead == null || instead.file == null ? Story.REPEATED : Story.TOLD;
+            FaultPrompt story =
+                    instead == null || instead.file == null
+                            ? FaultPrompt.REPEATED
+                            : FaultPrompt.TOLD;
             return lifetime.add(
                             new FaultBench(
                                     pool,
@@ -325,30 +330,30 @@ final class FaultsCommand extends Subcommand {
                                     new Random(seed),
                                     this::step))
                     .run(blows, Duration.ofMinutes(minutes), context, STAGES);
-        } catch (DemoException | BenchException | WitnessException e) {
+        } catch (DemoException | BenchException | VerificationException e) {
             throw new CommandFailure(ExitCode.FAILED, String.valueOf(e.getMessage()), e);
         }
     }
 
-    private static DemoPool.Crew crew(FaultBench.Blow blow) {
-        int drainSeconds = blow == FaultBench.Blow.LEAVE ? DRAIN_SECONDS : 0;
-        return new DemoPool.Crew(2 * STAGES, 1, drainSeconds);
+    private static DemoPool.WorkerConfig crew(FaultBench.FaultType blow) {
+        int drainSeconds = blow == FaultBench.FaultType.LEAVE ? DRAIN_SECONDS : 0;
+        return new DemoPool.WorkerConfig(2 * STAGES, 1, drainSeconds);
     }
 
-    private static SmallInternet internet(String option) throws IOException {
-        Optional<String> obstacle = SmallInternet.obstacle();
+    private static NamespaceNetwork internet(String option) throws IOException {
+        Optional<String> obstacle = NamespaceNetwork.obstacle();
         if (obstacle.isPresent()) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "%s has to be run as root, with iproute2 and iptables there: %s."
                             .formatted(option, obstacle.get()));
         }
-        return SmallInternet.create();
+        return NamespaceNetwork.create();
     }
 
     private Path model(DemoPool pool) throws IOException, InterruptedException {
         if (instead == null) {
-            return Home.folder().resolve(BUNDLED);
+            return SahkarHome.folder().resolve(BUNDLED);
         }
         String shape = instead.shape;
         if (shape == null) {
@@ -357,7 +362,7 @@ final class FaultsCommand extends Subcommand {
         step("writing a model of shape " + shape);
         Path file = pool.folder().resolve("random-" + shape + ".gguf");
         TensorType stored = TensorType.ofName("Q4_0").orElseThrow();
-        RandomModel.preset(shape, stored, 1).write(file, Progress.NONE);
+        RandomModel.preset(shape, stored, 1).write(file, ProgressListener.NONE);
         return file;
     }
 

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.proto.SpokenTime;
 import java.util.LinkedHashMap;
 import java.util.Locale;
@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param values by their names: amounts as numbers, in the unit that ends the name; days as {@code
  *     2026-03-01}
  */
-record Finding(Urgency urgency, Fault fault, String mend, SortedMap<String, Object> values) {
+record Finding(Urgency urgency, FindingType fault, String mend, SortedMap<String, Object> values) {
     /** Where a sentence has a value. */
     private static final Pattern VALUE = Pattern.compile("\\{(\\w+)}");
 
@@ -38,7 +38,7 @@ record Finding(Urgency urgency, Fault fault, String mend, SortedMap<String, Obje
     }
 
     /** Where it is wrong. */
-    enum Where {
+    enum Scope {
         /** At a machine, as only that machine or its logs can tell. */
         MACHINE,
         /** In the pool, where whoever looks at it sees the same. */
@@ -46,12 +46,12 @@ record Finding(Urgency urgency, Fault fault, String mend, SortedMap<String, Obje
     }
 
     /** A fault that is mended as its kind is. */
-    static Finding of(Urgency urgency, Fault fault, Map<String, Object> values) {
+    static Finding of(Urgency urgency, FindingType fault, Map<String, Object> values) {
         return of(urgency, fault, fault.mend(), values);
     }
 
     /** One that this mends. */
-    static Finding of(Urgency urgency, Fault fault, String mend, Map<String, Object> values) {
+    static Finding of(Urgency urgency, FindingType fault, String mend, Map<String, Object> values) {
         return new Finding(urgency, fault, filled(mend, values), new TreeMap<>(values));
     }
 
@@ -85,7 +85,7 @@ record Finding(Urgency urgency, Fault fault, String mend, SortedMap<String, Obje
         if (value instanceof Number number) {
             long amount = number.longValue();
             if (name.endsWith("_bytes")) {
-                return Amounts.bytes(amount);
+                return HumanFormat.bytes(amount);
             }
             if (name.endsWith("_millis")) {
                 return SpokenTime.of(amount);

@@ -1,16 +1,16 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.worker.agent.GpuUse;
+import coop.sahkar.worker.agent.GpuOffload;
 import java.util.Locale;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
 
 /** Reads {@code off}, {@code auto} or a number of layers. */
-final class GpuUseConverter implements ITypeConverter<GpuUse> {
+final class GpuUseConverter implements ITypeConverter<GpuOffload> {
     @Override
-    public GpuUse convert(String text) {
+    public GpuOffload convert(String text) {
         try {
-            return GpuUse.parse(text.strip().toLowerCase(Locale.ROOT));
+            return GpuOffload.parse(text.strip().toLowerCase(Locale.ROOT));
         } catch (IllegalArgumentException e) {
             throw new TypeConversionException(String.valueOf(e.getMessage()));
         }

@@ -11,7 +11,7 @@ final class HistoryFile {
     private HistoryFile() {}
 
     static Path ready(Map<String, String> environment) throws IOException {
-        Path file = Folders.state(environment).resolve("chat-history");
+        Path file = XdgFolders.state(environment).resolve("chat-history");
         Files.createDirectories(file.getParent());
         if (!Files.exists(file)) {
             Files.createFile(file);

@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.coordinator.Identity;
-import coop.sahkar.coordinator.identity.Founding;
+import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.proto.tls.Credentials;
 import coop.sahkar.proto.tls.IdentityException;
 import coop.sahkar.proto.tls.JoinToken;
@@ -49,8 +49,8 @@ final class IdentityCommand extends Subcommand {
 
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
-    @Mixin private TokenOption token = new TokenOption();
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private JoinTokenOption token = new JoinTokenOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Parameters(
             index = "0",
@@ -122,7 +122,7 @@ final class IdentityCommand extends Subcommand {
                 case REVOKE -> revoke();
             }
         } catch (IdentityException e) {
-            throw Membership.failure(e);
+            throw NodeMembership.failure(e);
         }
         return ExitCode.OK;
     }
@@ -134,13 +134,13 @@ final class IdentityCommand extends Subcommand {
 
     private void list() {
         ListNodesReply members = calls().list();
-        form.print(out(), () -> IdentityCalls.fields(members), () -> IdentityCalls.text(members));
+        form.print(out(), () -> IdentityClient.fields(members), () -> IdentityClient.text(members));
     }
 
     private void init() throws IdentityException {
         String own = id(Role.COORDINATOR);
         NodeFolder folder =
-                Founding.found(
+                CaBootstrap.found(
                         data.folder("coordinator"), name, own, hosts, System.currentTimeMillis());
         form.print(
                 out(),
@@ -228,8 +228,8 @@ final class IdentityCommand extends Subcommand {
     }
 
     /** Operators ask with the certificate of the coordinator whose folder they can read. */
-    private IdentityCalls calls() {
-        Membership own = Membership.in(data.place("coordinator"));
+    private IdentityClient calls() {
+        NodeMembership own = NodeMembership.in(data.place("coordinator"));
         if (!own.present() && Identity.read(data.place("coordinator")).isPresent()) {
             throw new CommandFailure(
                     ExitCode.FAILED,
@@ -241,6 +241,6 @@ final class IdentityCommand extends Subcommand {
                     "%s holds no coordinator's certificate: run this where the coordinator runs, or name its folder with --data."
                             .formatted(own.folder().path()));
         }
-        return new IdentityCalls(pool.at(data.named()).addresses(), own);
+        return new IdentityClient(pool.at(data.named()).addresses(), own);
     }
 }

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.CreateKeyReply;
 import coop.sahkar.proto.v1.CreateKeyRequest;
@@ -88,7 +88,7 @@ final class KeysCommand extends Subcommand {
     @Option(names = "--label", paramLabel = "WORDS", description = "create: what the key is for.")
     private String label = "";
 
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Override
     public Integer call() {
@@ -140,7 +140,7 @@ final class KeysCommand extends Subcommand {
                         key.getAccount(),
                         key.getRole(),
                         key.getTier(),
-                        Amounts.moment(key.getCreatedAtMillis()),
+                        HumanFormat.moment(key.getCreatedAtMillis()),
                         key.getRevokedAtMillis() == 0 ? "good" : "revoked",
                         key.getLabel()));
         return table;
@@ -167,7 +167,7 @@ final class KeysCommand extends Subcommand {
         fields.put("role", key.getRole());
         fields.put("tier", key.getTier());
         fields.put("label", key.getLabel());
-        fields.put("created_at", Amounts.moment(key.getCreatedAtMillis()));
+        fields.put("created_at", HumanFormat.moment(key.getCreatedAtMillis()));
         fields.put("good", key.getRevokedAtMillis() == 0);
         return fields;
     }

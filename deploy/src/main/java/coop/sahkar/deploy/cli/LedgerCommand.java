@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.deploy.cli.LedgerCalls.Books;
+import coop.sahkar.deploy.cli.LedgerClient.LedgerSnapshot;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerRequest;
 import java.io.IOException;
@@ -43,8 +43,8 @@ final class LedgerCommand extends Subcommand {
         STATEMENT
     }
 
-    @Mixin private PoolHere pool = new PoolHere();
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Parameters(
             index = "0",
@@ -89,8 +89,8 @@ final class LedgerCommand extends Subcommand {
         return given;
     }
 
-    private Books read(String account, boolean postings) {
-        return LedgerCalls.read(
+    private LedgerSnapshot read(String account, boolean postings) {
+        return LedgerClient.read(
                 pool.addresses(),
                 pool.transport(),
                 LedgerRequest.newBuilder()
@@ -104,13 +104,13 @@ final class LedgerCommand extends Subcommand {
         if (object != null) {
             throw new CommandFailure(ExitCode.USAGE, "'sahkar ledger balances' takes no name.");
         }
-        Books books = read("", false);
+        LedgerSnapshot books = read("", false);
         form.print(out(), () -> LedgerReport.fields(books), () -> LedgerReport.balances(books));
         return checked(books);
     }
 
     private int export(Path file) {
-        Books books = read("", true);
+        LedgerSnapshot books = read("", true);
         boolean json = file.toString().endsWith(".json");
         String text =
                 json ? Json.write(LedgerReport.fields(books)) + "\n" : LedgerReport.csv(books);
@@ -122,7 +122,7 @@ final class LedgerCommand extends Subcommand {
             throw new CommandFailure(
                     ExitCode.FAILED,
                     "%s cannot be written (%s); name another file."
-                            .formatted(file, FileFault.reason(e)),
+                            .formatted(file, FileErrors.reason(e)),
                     e);
         }
         int accounts = books.accounts().size();
@@ -142,7 +142,7 @@ final class LedgerCommand extends Subcommand {
     }
 
     private int statement(String name) {
-        Books books = read(name, true);
+        LedgerSnapshot books = read(name, true);
         if (books.accounts().isEmpty()) {
             books = read("worker/" + name, true);
         }
@@ -152,13 +152,13 @@ final class LedgerCommand extends Subcommand {
                     "No account %s has earned or spent anything; 'sahkar ledger' lists those that have."
                             .formatted(name));
         }
-        Books found = books;
+        LedgerSnapshot found = books;
         form.print(out(), () -> LedgerReport.fields(found), () -> LedgerReport.statement(found));
         return ExitCode.OK;
     }
 
     /** The books are added up here once more, from the accounts themselves. */
-    private static int checked(Books books) {
+    private static int checked(LedgerSnapshot books) {
         long sum = books.accounts().stream().mapToLong(LedgerAccount::getBalanceMicros).sum();
         if (sum != 0 || books.head().getSumMicros() != 0) {
             throw new CommandFailure(

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.deploy.cli.LedgerCalls.Books;
+import coop.sahkar.deploy.cli.LedgerClient.LedgerSnapshot;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerAmount;
@@ -26,7 +26,7 @@ final class LedgerReport {
         return (micros < 0 ? "-" : "") + whole + "." + digits;
     }
 
-    static String balances(Books books) {
+    static String balances(LedgerSnapshot books) {
         LedgerHead head = books.head();
         if (books.accounts().isEmpty()) {
             return "Nothing has been earned or spent yet. What is asked now is posted within %d s.\n"
@@ -63,7 +63,7 @@ final class LedgerReport {
         return Math.max(1, Math.ceilDiv(head.getUsageIntervalMillis(), 1000));
     }
 
-    static String statement(Books books) {
+    static String statement(LedgerSnapshot books) {
         LedgerAccount account = books.accounts().getFirst();
         StringBuilder text = new StringBuilder();
         text.append("Account %s\n".formatted(account.getName()));
@@ -98,7 +98,7 @@ final class LedgerReport {
     }
 
     /** Names hold neither commas nor quotes. */
-    static String csv(Books books) {
+    static String csv(LedgerSnapshot books) {
         StringBuilder csv =
                 new StringBuilder(
                         "kind,account,time,coordinator,batch,earned_micros,spent_micros,balance_micros\n");
@@ -130,7 +130,7 @@ final class LedgerReport {
                         spent);
     }
 
-    static Map<String, Object> fields(Books books) {
+    static Map<String, Object> fields(LedgerSnapshot books) {
         Map<String, Object> fields = new LinkedHashMap<>();
         fields.put("at", time(books.head().getAtMillis()));
         fields.put("sum_micros", books.head().getSumMicros());

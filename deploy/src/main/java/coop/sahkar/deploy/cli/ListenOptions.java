@@ -75,11 +75,11 @@ final class ListenOptions {
      *
      * @param folder of its data
      */
-    KeptAddresses recall(Path folder) {
-        KeptAddresses all = KeptAddresses.of(folder, at, List.of(), USUAL);
+    SavedAddresses recall(Path folder) {
+        SavedAddresses all = SavedAddresses.of(folder, at, List.of(), USUAL);
         if (advertised != null) {
             List<String> told = List.of(name(advertised, all.listen().port()));
-            all = new KeptAddresses(all.listen(), told, all.recalled());
+            all = new SavedAddresses(all.listen(), told, all.recalled());
         }
         at = all.listen();
         advertised = all.advertised().isEmpty() ? null : all.advertised().getFirst();

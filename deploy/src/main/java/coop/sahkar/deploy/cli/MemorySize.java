@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.governance.Written;
+import coop.sahkar.governance.SettingParser;
 import java.util.OptionalLong;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
@@ -17,7 +17,7 @@ record MemorySize(long bytes) {
     private static final String FORGOTTEN_UNIT = "[\\d.,]{1,5}";
 
     /** Bytes that may also be {@code 0}. */
-    static final class OrNone implements ITypeConverter<Long> {
+    static final class ZeroAllowedConverter implements ITypeConverter<Long> {
         @Override
         public Long convert(String text) {
             return text.strip().equals("0") ? 0 : new Converter().convert(text).bytes();
@@ -28,7 +28,7 @@ record MemorySize(long bytes) {
     static final class Converter implements ITypeConverter<MemorySize> {
         @Override
         public MemorySize convert(String text) {
-            OptionalLong bytes = Written.bytes(text);
+            OptionalLong bytes = SettingParser.bytes(text);
             if (bytes.isEmpty()) {
                 throw new TypeConversionException(
                         "'" + text + "' is not an amount of memory such as 8G or 512M");

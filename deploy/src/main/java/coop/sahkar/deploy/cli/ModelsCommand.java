@@ -2,7 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.ModelInfo;
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.GiveNoticeReply;
 import coop.sahkar.proto.v1.GiveNoticeRequest;
@@ -90,7 +90,7 @@ final class ModelsCommand extends Subcommand {
                     "withdraw: how long from now, such as 12h or 30d. Default: the notice that the policy promises.")
     private @Nullable TimeSpan in;
 
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Override
     public Integer call() {
@@ -143,7 +143,7 @@ final class ModelsCommand extends Subcommand {
             request.setInMillis(in.millis());
         }
         GiveNoticeReply notice = operator.ask(stub -> stub.giveNotice(request.build()));
-        String gone = stays ? "" : Amounts.moment(notice.getGoneAtMillis());
+        String gone = stays ? "" : HumanFormat.moment(notice.getGoneAtMillis());
         form.print(
                 out(),
                 () -> Json.object("id", notice.getModelId(), "withdrawn_at", gone),
@@ -178,7 +178,7 @@ final class ModelsCommand extends Subcommand {
                     model.name(),
                     model.architecture(),
                     model.quantization(),
-                    Amounts.bytes(model.fileBytes()),
+                    HumanFormat.bytes(model.fileBytes()),
                     model.blockCount(),
                     model.contextLength(),
                     state(model));
@@ -190,12 +190,15 @@ final class ModelsCommand extends Subcommand {
     }
 
     private static String state(ModelInfo model) {
-        String now = model.ready() ? "ready" : "lacks blocks " + Amounts.blocks(model.missing());
+        String now =
+                model.ready() ? "ready" : "lacks blocks " + HumanFormat.blocks(model.missing());
         return now
                 + model.draftModel().map(id -> ", draft model " + StatusReport.name(id)).orElse("")
                 + model.withdrawnAt()
                         .map(then ->
-                                ", withdrawn from " + Amounts.moment(then.toEpochMilli()) + " on")
+                                ", withdrawn from "
+                                        + HumanFormat.moment(then.toEpochMilli())
+                                        + " on")
                         .orElse("");
     }
 

@@ -3,7 +3,7 @@ package coop.sahkar.deploy.cli;
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.deploy.demo.OperatorCalls;
+import coop.sahkar.deploy.demo.OperatorStubs;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
@@ -24,8 +24,8 @@ final class OperatorOptions {
     static final String BY_WHAT_RIGHT =
             "On the coordinator's own machine nothing is needed: it leaves an operator's key in its data folder, for its own user to read. From elsewhere, and for other users, show an operator's key: SAHKAR_API_KEY.";
 
-    @Mixin private PoolHere pool = new PoolHere();
-    @Mixin private KeyOption key = new KeyOption();
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
+    @Mixin private ApiKeyOption key = new ApiKeyOption();
 
     /** A client of the same pool, with the same key. */
     InferenceClient client() {
@@ -50,12 +50,12 @@ final class OperatorOptions {
         for (CoordinatorAddress address : pool.addresses()) {
             ManagedChannel channel = transport.to(address.toString(), PeerRule.COORDINATOR).build();
             try {
-                answer = Optional.of(question.apply(OperatorCalls.over(channel, keyFor(address))));
+                answer = Optional.of(question.apply(OperatorStubs.over(channel, keyFor(address))));
                 if (knows.apply(answer.get())) {
                     break;
                 }
             } catch (StatusRuntimeException e) {
-                if (!Unanswered.by(e)) {
+                if (!ConnectionDiagnosis.by(e)) {
                     throw e;
                 }
                 away = e;
@@ -64,7 +64,7 @@ final class OperatorOptions {
             }
         }
         if (answer.isEmpty()) {
-            throw Unanswered.failure(pool.addresses(), transport, away);
+            throw ConnectionDiagnosis.failure(pool.addresses(), transport, away);
         }
         return answer.get();
     }
@@ -75,7 +75,7 @@ final class OperatorOptions {
             return key.text();
         }
         Path data = pool.data();
-        Path base = data == null ? Folders.data(System.getenv()) : data;
+        Path base = data == null ? XdgFolders.data(System.getenv()) : data;
         return HostKey.read(base.resolve("coordinator")).orElse("");
     }
 

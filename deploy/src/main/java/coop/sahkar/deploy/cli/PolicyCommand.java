@@ -52,7 +52,7 @@ final class PolicyCommand extends Subcommand {
     private static final int MAX_FILE_BYTES = 64 * 1024;
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Parameters(
             index = "0",
@@ -148,7 +148,7 @@ final class PolicyCommand extends Subcommand {
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.USAGE,
-                    "The policy file %s cannot be read (%s).".formatted(file, FileFault.reason(e)),
+                    "The policy file %s cannot be read (%s).".formatted(file, FileErrors.reason(e)),
                     e);
         }
     }

@@ -40,7 +40,7 @@ final class PoolCalls {
             try {
                 return question.apply(channel);
             } catch (StatusRuntimeException e) {
-                if (!Unanswered.by(e)) {
+                if (!ConnectionDiagnosis.by(e)) {
                     String sentence = refusal.apply(address, e.getStatus());
                     throw new CommandFailure(ExitCode.FAILED, sentence, e);
                 }
@@ -49,7 +49,7 @@ final class PoolCalls {
                 channel.shutdownNow();
             }
         }
-        throw Unanswered.failure(coordinators, transport, away);
+        throw ConnectionDiagnosis.failure(coordinators, transport, away);
     }
 
     /** The status as the first coordinator that answers sees it. */

@@ -72,7 +72,7 @@ class PoolOptions {
 
     private Path folder(String node) {
         Path named = data();
-        Path base = named == null ? Folders.data(System.getenv()) : named;
+        Path base = named == null ? XdgFolders.data(System.getenv()) : named;
         return base.resolve(node).toAbsolutePath();
     }
 
@@ -91,7 +91,7 @@ class PoolOptions {
      * and they can read it.
      */
     Transport operatorTransport() {
-        Membership own = Membership.in(folder(NODES.getFirst()));
+        NodeMembership own = NodeMembership.in(folder(NODES.getFirst()));
         return own.present() && !openHere() ? own.transport() : transport();
     }
 
@@ -101,8 +101,8 @@ class PoolOptions {
             return Transport.OPEN;
         }
         return Stream.of("client", "coordinator")
-                .map(node -> Membership.in(folder(node)))
-                .filter(Membership::present)
+                .map(node -> NodeMembership.in(folder(node)))
+                .filter(NodeMembership::present)
                 .findFirst()
                 .orElseThrow(() ->
                         new CommandFailure(
@@ -123,9 +123,9 @@ class PoolOptions {
         }
         Optional<Path> known =
                 NODES.stream()
-                        .map(node -> Membership.in(folder(node)))
-                        .filter(Membership::present)
-                        .map(Membership::publicCertificate)
+                        .map(node -> NodeMembership.in(folder(node)))
+                        .filter(NodeMembership::present)
+                        .map(NodeMembership::publicCertificate)
                         .findFirst()
                         .filter(_ -> !openHere());
         checkNamed(known.isPresent(), "name it with --ca FILE (its ca.pem)");
@@ -139,7 +139,7 @@ class PoolOptions {
      * @param remedy how to come by one
      */
     void checkNamed(boolean encrypted, String remedy) {
-        if (!encrypted && coordinators.stream().anyMatch(PoolAddress::encrypted)) {
+        if (!encrypted && coordinators.stream().anyMatch(CoordinatorAddressParser::encrypted)) {
             throw new CommandFailure(
                     ExitCode.USAGE,
                     "--coordinator: https:// takes the certificate of the co-operative; %s."
@@ -161,8 +161,8 @@ class PoolOptions {
         if (!new Endpoint(at.host(), at.port()).loopback()) {
             return false;
         }
-        WhoAnswers who = WhoAnswers.at(at);
-        return who == WhoAnswers.OPEN || who == WhoAnswers.OPEN_WITHOUT_MAJORITY;
+        AddressProbe who = AddressProbe.at(at);
+        return who == AddressProbe.OPEN || who == AddressProbe.OPEN_WITHOUT_MAJORITY;
     }
 
     /** Whether coordinators are spoken with encrypted. */
@@ -178,7 +178,7 @@ class PoolOptions {
     List<CoordinatorAddress> addresses() {
         try {
             return (unnamed() ? known() : coordinators)
-                    .stream().map(PoolAddress::read).distinct().toList();
+                    .stream().map(CoordinatorAddressParser::read).distinct().toList();
         } catch (IllegalArgumentException e) {
             throw new CommandFailure(ExitCode.USAGE, "--coordinator: " + e.getMessage() + ".", e);
         }
@@ -188,14 +188,14 @@ class PoolOptions {
     private List<String> known() {
         KnownCoordinators attached = KnownCoordinators.in(folder("worker"));
         Optional<Endpoint> own =
-                KeptAddresses.read(folder("coordinator")).map(KeptAddresses::listen);
+                SavedAddresses.read(folder("coordinator")).map(SavedAddresses::listen);
         if (own.isPresent() && own.get().port() != 0) {
             return attached.with(List.of(own.get().here().toString()));
         }
         List<String> workers = attached.all();
         return Stream.concat(
                         Stream.of(workers),
-                        NODES.stream().map(node -> Membership.in(folder(node)).coordinators()))
+                        NODES.stream().map(node -> NodeMembership.in(folder(node)).coordinators()))
                 .filter(list -> !list.isEmpty())
                 .findFirst()
                 .orElse(List.of(USUAL));

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.deploy.demo.AotCacheRecorder;
 import coop.sahkar.deploy.demo.DemoException;
-import coop.sahkar.deploy.demo.StartRecorder;
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import java.nio.file.Path;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -37,15 +37,15 @@ final class PrepareCommand extends Subcommand {
     @Override
     public Integer call() throws InterruptedException {
         if (coordinator != null) {
-            new CommandTour(coordinator, System.getenv()).run();
-            note(StartRecorder.TOUR_DONE);
+            new AotTrainingRun(coordinator, System.getenv()).run();
+            note(AotCacheRecorder.TOUR_DONE);
             return ExitCode.OK;
         }
-        Path launcher = Home.launcher();
-        Path records = Home.records();
+        Path launcher = SahkarHome.launcher();
+        Path records = SahkarHome.records();
         long begun = System.nanoTime();
-        try (Lifetime lifetime = new Lifetime()) {
-            StartRecorder recorder = lifetime.add(StartRecorder.in(launcher, records));
+        try (ResourceScope lifetime = new ResourceScope()) {
+            AotCacheRecorder recorder = lifetime.add(AotCacheRecorder.in(launcher, records));
             if (recorder.done()) {
                 note("Prepared already: %s".formatted(records));
                 return ExitCode.OK;
@@ -56,7 +56,7 @@ final class PrepareCommand extends Subcommand {
                     "Recorded in %.0f s how commands start: %s in %s"
                             .formatted(
                                     (System.nanoTime() - begun) / 1e9,
-                                    Amounts.bytes(recorder.bytes()),
+                                    HumanFormat.bytes(recorder.bytes()),
                                     records));
             return ExitCode.OK;
         } catch (DemoException e) {

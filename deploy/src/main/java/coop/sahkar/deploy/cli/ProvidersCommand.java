@@ -44,9 +44,9 @@ final class ProvidersCommand extends Subcommand {
             description = "list, the default, or check: ask each whose key is in the environment.")
     private Action action = Action.LIST;
 
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
-    private record Checked(FreeProvider provider, boolean failed, String result) {}
+    private record CheckResult(FreeProvider provider, boolean failed, String result) {}
 
     @Override
     public Integer call() {
@@ -82,7 +82,7 @@ final class ProvidersCommand extends Subcommand {
     }
 
     private int check() {
-        List<Checked> checked = new ArrayList<>();
+        List<CheckResult> checked = new ArrayList<>();
         for (FreeProvider provider : Catalog.all()) {
             checked.add(check(provider, System.getenv()));
         }
@@ -96,19 +96,19 @@ final class ProvidersCommand extends Subcommand {
                                         Json.object("name", c.provider.name(), "result", c.result))
                                 .toList(),
                 () -> table);
-        return checked.stream().anyMatch(Checked::failed) ? ExitCode.FAILED : ExitCode.OK;
+        return checked.stream().anyMatch(CheckResult::failed) ? ExitCode.FAILED : ExitCode.OK;
     }
 
-    private static Checked check(FreeProvider free, Map<String, String> environment) {
+    private static CheckResult check(FreeProvider free, Map<String, String> environment) {
         String key = environment.getOrDefault(free.keyVariable(), "");
         if (key.isBlank()) {
-            return new Checked(free, false, "no key; set " + free.keyVariable());
+            return new CheckResult(free, false, "no key; set " + free.keyVariable());
         }
         try (Provider provider = free.provider(key, "")) {
             List<String> models = provider.modelNames();
-            return new Checked(free, false, "opens, with %d models".formatted(models.size()));
+            return new CheckResult(free, false, "opens, with %d models".formatted(models.size()));
         } catch (InferenceException e) {
-            return new Checked(free, true, String.valueOf(e.getMessage()));
+            return new CheckResult(free, true, String.valueOf(e.getMessage()));
         }
     }
 

@@ -5,7 +5,7 @@ import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.terminal.Progress;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
-import coop.sahkar.worker.store.GivenTemplate;
+import coop.sahkar.worker.store.ChatTemplateOverride;
 import coop.sahkar.worker.store.ModelOrigin;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -104,12 +104,13 @@ final class PublishCommand extends Subcommand {
         boolean encrypted = transport.tls().isPresent();
         expose.check(List.of(listen.at()), encrypted);
         String instead = template();
-        try (Lifetime lifetime = new Lifetime()) {
-            ModelOrigin origin = lifetime.add(NamedModel.open(named, System.getenv(), this::note));
+        try (ResourceScope lifetime = new ResourceScope()) {
+            ModelOrigin origin =
+                    lifetime.add(ModelLocator.open(named, System.getenv(), this::note));
             InferenceClient client = lifetime.add(pool.client());
             client.models(); // says at once when no coordinator answers
             note(
-                    RoomNeeded.sentence(
+                    MemoryEstimate.sentence(
                             origin, name, PoolCalls.status(pool.addresses(), pool.transport())));
             boolean serve = stay || (urls.isEmpty() && origin.needed());
             if (serve) {
@@ -131,7 +132,7 @@ final class PublishCommand extends Subcommand {
                 }
                 fetched = !serve;
                 lifetime.add(this::interrupted);
-                ModelWatch.untilServed(pool.addresses(), pool.transport(), published.modelId());
+                ModelReadiness.untilServed(pool.addresses(), pool.transport(), published.modelId());
                 fetched = true;
             }
             if (stay) {
@@ -146,7 +147,7 @@ final class PublishCommand extends Subcommand {
 
     /** Whoever presses Ctrl-C while workers fetch leaves a model behind that cannot answer. */
     private void interrupted() {
-        if (!fetched && Lifetime.endsFromOutside()) {
+        if (!fetched && ResourceScope.endsFromOutside()) {
             note("Workers lack a part of %s still; publish it again to go on.".formatted(named));
         }
     }
@@ -162,7 +163,7 @@ final class PublishCommand extends Subcommand {
 
     private String template() {
         try {
-            return template == null ? "" : GivenTemplate.read(template);
+            return template == null ? "" : ChatTemplateOverride.read(template);
         } catch (StoreException e) {
             throw new CommandFailure(ExitCode.USAGE, "--chat-template: " + e.getMessage() + ".", e);
         }

@@ -25,7 +25,7 @@ public final class QuietLogging extends ContextAwareBase implements Configurator
         console.setName(CONSOLE);
         console.setTarget("System.err");
         console.setEncoder(lines);
-        OwnWords ours = new OwnWords();
+        LibraryLogFilter ours = new LibraryLogFilter();
         ours.start();
         console.addFilter(ours);
         console.addFilter(seldom(context));
@@ -37,8 +37,8 @@ public final class QuietLogging extends ContextAwareBase implements Configurator
     }
 
     /** For each place that lines go to, one of its own. */
-    static SeldomAgain seldom(LoggerContext context) {
-        SeldomAgain filter = new SeldomAgain();
+    static RepeatedWarningFilter seldom(LoggerContext context) {
+        RepeatedWarningFilter filter = new RepeatedWarningFilter();
         filter.setContext(context);
         filter.start();
         return filter;

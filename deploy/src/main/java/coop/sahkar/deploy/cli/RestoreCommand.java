@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.cli;
 
+import coop.sahkar.coordinator.BackupRestorer;
 import coop.sahkar.coordinator.CoordinatorException;
-import coop.sahkar.coordinator.Restore;
 import coop.sahkar.proto.time.Time;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -38,13 +38,13 @@ final class RestoreCommand extends Subcommand {
     public Integer call() {
         Path folder = data.folder("coordinator");
         try {
-            Restore.into(folder, id, Files.readAllBytes(file), Time.system());
+            BackupRestorer.into(folder, id, Files.readAllBytes(file), Time.system());
         } catch (CoordinatorException e) {
             throw new CommandFailure(ExitCode.FAILED, e.getMessage() + ".", e);
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "%s cannot be read: %s.".formatted(file, FileFault.reason(e)),
+                    "%s cannot be read: %s.".formatted(file, FileErrors.reason(e)),
                     e);
         }
         out().println(

@@ -17,7 +17,7 @@ import picocli.CommandLine.Spec;
 @Command(
         name = "sahkar",
         synopsisSubcommandLabel = "COMMAND",
-        versionProvider = VersionCommand.Lines.class,
+        versionProvider = VersionCommand.VersionProvider.class,
         description = {
             "Free, cooperative inference of large language models.",
             "",
@@ -71,7 +71,7 @@ public final class Sahkar implements Runnable {
     static int run(String[] args, Map<String, String> environment) {
         Logging.verbosity(0);
         CommandLine command = of(named(args));
-        Failures failures = new Failures();
+        CliExceptionHandler failures = new CliExceptionHandler();
         command.setExecutionExceptionHandler(failures);
         command.setParameterExceptionHandler(failures);
         try {
@@ -120,8 +120,8 @@ public final class Sahkar implements Runnable {
     private static CommandLine of(Map<String, Class<?>> commands) {
         CommandLine command = new CommandLine(new Sahkar(CommandSpec.create()));
         commands.forEach(command::addSubcommand);
-        command.registerConverter(Path.class, Folders::path);
-        command.registerConverter(boolean.class, YesOrNo::read);
+        command.registerConverter(Path.class, XdgFolders::path);
+        command.registerConverter(boolean.class, BooleanConverter::read);
         command.setUsageHelpAutoWidth(true);
         command.setUsageHelpLongOptionsMaxWidth(32);
         command.setCaseInsensitiveEnumValuesAllowed(true);

@@ -95,7 +95,7 @@ final class ServiceCommand extends Subcommand {
             Files.writeString(
                     file,
                     unit.text(
-                            Home.launcher().toRealPath(),
+                            SahkarHome.launcher().toRealPath(),
                             Path.of(System.getProperty("java.home")),
                             Path.of("").toAbsolutePath(),
                             user ? "default.target" : "multi-user.target",
@@ -103,7 +103,7 @@ final class ServiceCommand extends Subcommand {
         } catch (IOException e) {
             throw new CommandFailure(
                     ExitCode.FAILED,
-                    "%s cannot be written (%s).".formatted(file, FileFault.reason(e)),
+                    "%s cannot be written (%s).".formatted(file, FileErrors.reason(e)),
                     e);
         }
         must("daemon-reload");
@@ -170,7 +170,7 @@ final class ServiceCommand extends Subcommand {
 
     private Path folder() {
         return user
-                ? Folders.config(System.getenv()).resolveSibling("systemd").resolve("user")
+                ? XdgFolders.config(System.getenv()).resolveSibling("systemd").resolve("user")
                 : Path.of("/etc/systemd/system");
     }
 

@@ -53,7 +53,7 @@ final class Settings implements IDefaultValueProvider {
 
     private final List<String> doubts;
 
-    private Settings(Map<String, String> environment, Path path, Lines lines) {
+    private Settings(Map<String, String> environment, Path path, SettingsFile lines) {
         doubts = lines.doubts.stream().map(doubt -> "In %s %s".formatted(path, doubt)).toList();
         environment.forEach((key, value) -> {
             if (key.startsWith(PREFIX)) {
@@ -77,8 +77,8 @@ final class Settings implements IDefaultValueProvider {
      */
     static Settings read(String[] args, Map<String, String> environment) {
         Optional<Path> named = named(args, environment);
-        Path path = named.orElse(Folders.config(environment).resolve("config.properties"));
-        Lines properties = new Lines();
+        Path path = named.orElse(XdgFolders.config(environment).resolve("config.properties"));
+        SettingsFile properties = new SettingsFile();
         if (named.isPresent() || Files.exists(path)) {
             try {
                 properties.load(new StringReader(TextFile.read(path)));
@@ -86,7 +86,7 @@ final class Settings implements IDefaultValueProvider {
                 throw new CommandFailure(
                         ExitCode.USAGE,
                         "The settings file %s cannot be read (%s); lines are 'option=value'."
-                                .formatted(path, FileFault.reason(e)),
+                                .formatted(path, FileErrors.reason(e)),
                         e);
             }
         }
@@ -99,7 +99,7 @@ final class Settings implements IDefaultValueProvider {
     }
 
     /** Of two lines that set the same the last one counts, whichever was meant. */
-    private static final class Lines extends Properties {
+    private static final class SettingsFile extends Properties {
         private static final long serialVersionUID = 1;
 
         private final ArrayList<String> doubts = new ArrayList<>();
@@ -152,7 +152,7 @@ final class Settings implements IDefaultValueProvider {
             if (!known.containsKey(variable)) {
                 boolean section = commands.contains(set.key().replaceAll("[\\[\\]]", ""));
                 String guess =
-                        Mistyped.nearest(section ? "" : set.key(), known.values().stream())
+                        UsageErrors.nearest(section ? "" : set.key(), known.values().stream())
                                 .map("did you mean '%s'?"::formatted)
                                 .orElse(
                                         "write an option's long name, alone or after a command: 'memory=8G' or 'worker.memory=8G'.");
@@ -165,7 +165,7 @@ final class Settings implements IDefaultValueProvider {
 
     @Override
     public @Nullable String defaultValue(ArgSpec argument) {
-        return find(argument).map(set -> Folders.atHome(set.value())).orElse(null);
+        return find(argument).map(set -> XdgFolders.atHome(set.value())).orElse(null);
     }
 
     /** Where an option was set, in words; empty if neither environment nor file does. */
@@ -231,13 +231,13 @@ final class Settings implements IDefaultValueProvider {
     private static Optional<Path> named(String[] args, Map<String, String> environment) {
         for (int i = 0; i < args.length; i++) {
             if (args[i].startsWith("--config=")) {
-                return Optional.of(Folders.path(args[i].substring("--config=".length())));
+                return Optional.of(XdgFolders.path(args[i].substring("--config=".length())));
             }
             if (args[i].equals("--config") && i + 1 < args.length) {
-                return Optional.of(Folders.path(args[i + 1]));
+                return Optional.of(XdgFolders.path(args[i + 1]));
             }
         }
-        return Optional.ofNullable(environment.get("SAHKAR_CONFIG")).map(Folders::path);
+        return Optional.ofNullable(environment.get("SAHKAR_CONFIG")).map(XdgFolders::path);
     }
 
     @Override

@@ -20,9 +20,9 @@ import picocli.CommandLine.Mixin;
             "  watch sahkar status --coordinator pool.example:7311"
         })
 final class StatusCommand extends Subcommand {
-    @Mixin private PoolHere pool = new PoolHere();
+    @Mixin private PoolDataOptions pool = new PoolDataOptions();
 
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Override
     public Integer call() {

@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.cli;
 
 import coop.sahkar.coordinator.gateway.StatusFields;
-import coop.sahkar.coordinator.page.Machines;
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.coordinator.page.WorkerListing;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.v1.AssignedShard;
@@ -127,7 +127,7 @@ final class StatusReport {
         table.row(
                 hello.getWorkerId(),
                 hello.getEndpoint(),
-                Amounts.bytes(Machines.lentBytes(worker)),
+                HumanFormat.bytes(WorkerListing.lentBytes(worker)),
                 hello.getThreads(),
                 worker.getPresent() || worker.getLeaving() ? "now" : seen(worker),
                 reached(worker),
@@ -147,7 +147,7 @@ final class StatusReport {
         return switch (worker.getReach()) {
             case REACH_STATE_DIRECT -> "directly";
             case REACH_STATE_TESTING -> "being tried";
-            case REACH_STATE_RELAYED -> "relay, " + Amounts.bytes(worker.getRelayedBytes());
+            case REACH_STATE_RELAYED -> "relay, " + HumanFormat.bytes(worker.getRelayedBytes());
             case REACH_STATE_UNREACHABLE -> "not";
             case REACH_STATE_UNSPECIFIED, UNRECOGNIZED -> "-";
         };
@@ -156,7 +156,7 @@ final class StatusReport {
     private static String seen(WorkerStatus worker) {
         return worker.getSilentMillis() == 0
                 ? "not since start"
-                : Amounts.ago(worker.getSilentMillis()) + " ago";
+                : HumanFormat.ago(worker.getSilentMillis()) + " ago";
     }
 
     private static String models(PoolStatus status) {
@@ -175,7 +175,7 @@ final class StatusReport {
             table.row(
                     name(model.getModelId()),
                     model.getBlockCount(),
-                    Amounts.blocks(missing),
+                    HumanFormat.blocks(missing),
                     ready ? served : "not ready");
             if (!model.getExplanation().isEmpty()) {
                 why.append(name(model.getModelId()))
@@ -236,7 +236,7 @@ final class StatusReport {
         for (RepairStatus repair :
                 repairs.getLastList().subList(0, Math.min(MOST_REPAIRS, repairs.getLastCount()))) {
             table.row(
-                    Amounts.ago(repair.getAgoMillis()) + " ago",
+                    HumanFormat.ago(repair.getAgoMillis()) + " ago",
                     name(repair.getModelId()),
                     String.join(", ", repair.getLostWorkersList()),
                     StatusFields.state(repair),
@@ -265,7 +265,7 @@ final class StatusReport {
     }
 
     private static String blocks(SpanMessage span) {
-        return Amounts.blocks(new Span(span.getFirst(), span.getEnd()));
+        return HumanFormat.blocks(new Span(span.getFirst(), span.getEnd()));
     }
 
     private static String state(ShardReport shard) {

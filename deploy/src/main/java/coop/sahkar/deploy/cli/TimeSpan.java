@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.governance.Written;
+import coop.sahkar.governance.SettingParser;
 import java.util.OptionalLong;
 import picocli.CommandLine.ITypeConverter;
 import picocli.CommandLine.TypeConversionException;
@@ -15,7 +15,7 @@ record TimeSpan(long millis) {
     static final class Converter implements ITypeConverter<TimeSpan> {
         @Override
         public TimeSpan convert(String text) {
-            OptionalLong millis = Written.millis(text);
+            OptionalLong millis = SettingParser.millis(text);
             if (millis.isEmpty()) {
                 throw new TypeConversionException(
                         "'" + text + "' is not a span of time such as 30s, 10m, 12h or 7d");
@@ -41,7 +41,7 @@ record TimeSpan(long millis) {
     }
 
     private static int count(String text, long unitMillis) {
-        OptionalLong number = Written.number(text);
+        OptionalLong number = SettingParser.number(text);
         long count =
                 number.isPresent()
                         ? number.getAsLong()

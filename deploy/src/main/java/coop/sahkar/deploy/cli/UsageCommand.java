@@ -29,7 +29,7 @@ import picocli.CommandLine.Mixin;
 final class UsageCommand extends Subcommand {
     @Mixin private OperatorOptions operator = new OperatorOptions();
 
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Override
     public Integer call() {

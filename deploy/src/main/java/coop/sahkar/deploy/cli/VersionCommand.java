@@ -13,7 +13,7 @@ import picocli.CommandLine.Mixin;
         description = {"Print the versions of sahkar, its wire protocol and Java.", ""},
         footer = {"", "Example:", "  sahkar version"})
 final class VersionCommand extends Subcommand {
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Override
     public Integer call() {
@@ -43,7 +43,7 @@ final class VersionCommand extends Subcommand {
     }
 
     /** The same for {@code sahkar --version}. */
-    static final class Lines implements IVersionProvider {
+    static final class VersionProvider implements IVersionProvider {
         @Override
         public String[] getVersion() {
             return lines().toArray(String[]::new);

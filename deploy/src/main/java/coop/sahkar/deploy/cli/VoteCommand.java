@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.cli;
 
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.v1.ListProposalsRequest;
 import coop.sahkar.proto.v1.PolicySetting;
@@ -71,7 +71,7 @@ final class VoteCommand extends Subcommand {
             description = "propose: what speaks for it, in a sentence or two.")
     private String why = "";
 
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Override
     public Integer call() {
@@ -102,7 +102,7 @@ final class VoteCommand extends Subcommand {
                 "The %d members can vote until %s: sahkar vote yes %s"
                         .formatted(
                                 made.getMembers(),
-                                Amounts.moment(made.getClosesAtMillis()),
+                                HumanFormat.moment(made.getClosesAtMillis()),
                                 made.getId()));
     }
 
@@ -148,7 +148,7 @@ final class VoteCommand extends Subcommand {
                         .collect(Collectors.joining());
         String until =
                 proposal.getOutcome().equals("open")
-                        ? " until " + Amounts.moment(proposal.getClosesAtMillis())
+                        ? " until " + HumanFormat.moment(proposal.getClosesAtMillis())
                         : "";
         return "%s by %s: %s%n%s%s%s: %s"
                 .formatted(
@@ -185,7 +185,7 @@ final class VoteCommand extends Subcommand {
                     proposal.getId(),
                     proposal.getAuthor(),
                     proposal.getOutcome().replace('_', ' '),
-                    Amounts.moment(proposal.getClosesAtMillis()),
+                    HumanFormat.moment(proposal.getClosesAtMillis()),
                     proposal.getYes(),
                     proposal.getNo(),
                     proposal.getMembers(),
@@ -211,8 +211,8 @@ final class VoteCommand extends Subcommand {
         fields.put("author", proposal.getAuthor());
         fields.put("why", proposal.getWhy());
         fields.put("changes", changes);
-        fields.put("opened_at", Amounts.moment(proposal.getOpenedAtMillis()));
-        fields.put("closes_at", Amounts.moment(proposal.getClosesAtMillis()));
+        fields.put("opened_at", HumanFormat.moment(proposal.getOpenedAtMillis()));
+        fields.put("closes_at", HumanFormat.moment(proposal.getClosesAtMillis()));
         fields.put("outcome", proposal.getOutcome());
         fields.put("yes", proposal.getYes());
         fields.put("no", proposal.getNo());

@@ -4,10 +4,10 @@ import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.JoinToken;
-import coop.sahkar.worker.agent.GpuUse;
+import coop.sahkar.worker.agent.GpuOffload;
 import coop.sahkar.worker.agent.KnownCoordinators;
 import coop.sahkar.worker.agent.Machine;
-import coop.sahkar.worker.agent.Relaying;
+import coop.sahkar.worker.agent.RelayMode;
 import coop.sahkar.worker.agent.WorkerException;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.WorkerOptions;
@@ -41,7 +41,7 @@ import picocli.CommandLine.Option;
 final class WorkerCommand extends Subcommand {
     @Mixin private PoolOptions pool = new PoolOptions();
     @Mixin private DataOptions data = new DataOptions();
-    @Mixin private TokenOption token = new TokenOption();
+    @Mixin private JoinTokenOption token = new JoinTokenOption();
     @Mixin private ExposeOption expose = new ExposeOption();
     @Mixin private TimeoutOption timeouts = new TimeoutOption();
 
@@ -81,7 +81,7 @@ final class WorkerCommand extends Subcommand {
     @Option(
             names = "--log-disk",
             paramLabel = "SIZE",
-            converter = MemorySize.OrNone.class,
+            converter = MemorySize.ZeroAllowedConverter.class,
             description = {
                 "Disk space for hidden states of running answers beyond what memory takes, so that a repair need not compute them again. Nobody else can read the files, and they go with the answer. 0 for none.",
                 "Default: 1G."
@@ -114,7 +114,7 @@ final class WorkerCommand extends Subcommand {
                 "When others reach this worker through a coordinator, over connections it opened itself: always, never, or auto, when the coordinator cannot connect to it (behind NAT or a firewall).",
                 "Default: ${DEFAULT-VALUE}."
             })
-    private Relaying relaying = Relaying.AUTO;
+    private RelayMode relaying = RelayMode.AUTO;
 
     @Option(
             names = "--llama",
@@ -132,7 +132,7 @@ final class WorkerCommand extends Subcommand {
                 "What a graphics card computes: off for nothing, auto for as many layers as fit on it, or a number of layers.",
                 "Default: ${DEFAULT-VALUE}."
             })
-    private GpuUse gpu = GpuUse.AUTO;
+    private GpuOffload gpu = GpuOffload.AUTO;
 
     @Option(
             names = "--gpu-layers",
@@ -140,7 +140,7 @@ final class WorkerCommand extends Subcommand {
             hidden = true,
             converter = GpuUseConverter.class,
             description = "What --gpu was called before.")
-    private @Nullable GpuUse gpuLayers;
+    private @Nullable GpuOffload gpuLayers;
 
     @Option(
             names = "--codec",
@@ -183,26 +183,26 @@ final class WorkerCommand extends Subcommand {
             throw new CommandFailure(ExitCode.USAGE, "--drain-timeout takes seconds, 0 or more");
         }
         JoinToken joining = token.token();
-        Membership member = Membership.in(data.place("worker"));
+        NodeMembership member = NodeMembership.in(data.place("worker"));
         Time time = timeouts.time();
         pool.at(data.named());
-        KeptAddresses addresses = listen.recall(data.place("worker"));
+        SavedAddresses addresses = listen.recall(data.place("worker"));
         boolean encrypted = joining != null || member.present();
         pool.checkNamed(encrypted, "join it with a token, --join FILE");
         expose.check(addresses, encrypted);
         expose.check(metrics == null ? List.of() : List.of(metrics));
         if (exitWithParent) {
-            ParentWatch.start();
+            ParentMonitor.start();
         }
         WorkerOptions options = options(coordinators(joining, member), joining);
         note(beginning(joining, member));
         Logging.alsoTo(data.folder("logs"), "worker");
-        WorkerScreen screen = new WorkerScreen(encrypted, this::note);
-        try (Lifetime lifetime = new Lifetime()) {
+        WorkerConsole screen = new WorkerConsole(encrypted, this::note);
+        try (ResourceScope lifetime = new ResourceScope()) {
             WorkerNode node = lifetime.add(WorkerNode.start(options, screen, time));
             addresses.write(data.place("worker"));
             node.metricsUrl().ifPresent(url -> note("Metrics at " + url));
-            Departure departure = new Departure(node, drainSeconds, this::note);
+            WorkerShutdown departure = new WorkerShutdown(node, drainSeconds, this::note);
             departure.listen(exitWithParent);
             screen.watch(node, departure);
         } catch (WorkerException e) {
@@ -212,7 +212,7 @@ final class WorkerCommand extends Subcommand {
     }
 
     /** A token is not spent on a co-operative that the worker belongs to. */
-    static String beginning(@Nullable JoinToken joining, Membership member) {
+    static String beginning(@Nullable JoinToken joining, NodeMembership member) {
         if (joining == null) {
             return "worker: starting ...";
         }
@@ -225,7 +225,7 @@ final class WorkerCommand extends Subcommand {
     }
 
     /** Those that were named, else those that are known from the last time or from joining. */
-    private List<String> coordinators(@Nullable JoinToken joining, Membership member) {
+    private List<String> coordinators(@Nullable JoinToken joining, NodeMembership member) {
         KnownCoordinators known = KnownCoordinators.in(data.place("worker"));
         if (pool.unnamed() && joining == null && !known.all().isEmpty()) {
             return known.all();
@@ -239,8 +239,8 @@ final class WorkerCommand extends Subcommand {
     private WorkerOptions options(List<String> coordinators, @Nullable JoinToken joining) {
         Machine machine = Machine.read();
         boolean cards = gpu.asked() && gpu.mostLayers() > 0 && Machine.mayHaveCards();
-        Lending lent =
-                new Lending(memory == null ? null : memory.bytes(), threads)
+        ResourceOffer lent =
+                new ResourceOffer(memory == null ? null : memory.bytes(), threads)
                         .on(machine, Runtime.getRuntime().availableProcessors(), cards, this::note);
         try {
             WorkerOptions.Builder options =
@@ -250,7 +250,7 @@ final class WorkerCommand extends Subcommand {
                             .library(llama)
                             .gpu(gpuLayers == null ? gpu : gpuLayers)
                             .ownProcess()
-                            .home(Home.folderIfAny())
+                            .home(SahkarHome.folderIfAny())
                             .codecs(codecs)
                             .decodeBytesPerSecond(speed)
                             .metrics(metrics == null ? null : metrics.socket())

@@ -44,7 +44,7 @@ final class WorkersCommand extends Subcommand {
     }
 
     @Mixin private OperatorOptions operator = new OperatorOptions();
-    @Mixin private FormOption form = new FormOption();
+    @Mixin private OutputOption form = new OutputOption();
 
     @Parameters(
             index = "0",

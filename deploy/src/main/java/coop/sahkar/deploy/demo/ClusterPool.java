@@ -2,7 +2,7 @@ package coop.sahkar.deploy.demo;
 
 import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.accounts.HostKey;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.v1.AccountsGrpc;
 import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
@@ -18,7 +18,7 @@ import coop.sahkar.proto.v1.PoolStatus;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.RemoveRequest;
 import coop.sahkar.proto.v1.WorkerStatus;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
 import coop.sahkar.worker.store.Publisher;
@@ -63,7 +63,7 @@ public final class ClusterPool implements AutoCloseable {
 
     private final Path launcher;
     private final DemoFolder folder;
-    private final @Nullable SmallInternet internet;
+    private final @Nullable NamespaceNetwork internet;
     private final Map<String, Member> members = new LinkedHashMap<>(); // guarded by itself
     private final List<NodeProcess> workers = new ArrayList<>();
     private @Nullable Publication publication;
@@ -83,7 +83,7 @@ public final class ClusterPool implements AutoCloseable {
         }
     }
 
-    private ClusterPool(Path launcher, DemoFolder folder, @Nullable SmallInternet internet) {
+    private ClusterPool(Path launcher, DemoFolder folder, @Nullable NamespaceNetwork internet) {
         this.launcher = launcher;
         this.folder = folder;
         this.internet = internet;
@@ -106,7 +106,7 @@ public final class ClusterPool implements AutoCloseable {
      * @param internet where each coordinator has a machine of its own; null: all run on this one
      * @throws DemoException in a sentence, if it cannot be started
      */
-    public static ClusterPool start(Path launcher, @Nullable SmallInternet internet)
+    public static ClusterPool start(Path launcher, @Nullable NamespaceNetwork internet)
             throws InterruptedException {
         DemoFolder folder;
         try {
@@ -232,7 +232,7 @@ public final class ClusterPool implements AutoCloseable {
                         NodeProcess.prepare(
                                 launcher,
                                 "worker-" + i,
-                                new DemoPool.Crew(count, 1),
+                                new DemoPool.WorkerConfig(count, 1),
                                 coordinators,
                                 memory,
                                 folder.path(),
@@ -246,7 +246,7 @@ public final class ClusterPool implements AutoCloseable {
                     Publisher.publish(
                             model,
                             PublishOptions.local(gateways(), Time.system()).withMinStages(stages),
-                            Progress.NONE);
+                            ProgressListener.NONE);
             modelId = publication.modelId();
             await("the model to be served", () -> ids().stream().allMatch(this::ready));
         } catch (IOException | StoreException e) {

@@ -59,13 +59,13 @@ final class DemoFolder implements AutoCloseable {
 
     static void delete(Path folder) {
         try {
-            Files.walkFileTree(folder, new Deletion());
+            Files.walkFileTree(folder, new DeletingVisitor());
         } catch (IOException e) {
             LOG.debug("cannot remove {}", folder, e);
         }
     }
 
-    private static final class Deletion extends SimpleFileVisitor<Path> {
+    private static final class DeletingVisitor extends SimpleFileVisitor<Path> {
         @Override
         public FileVisitResult visitFile(Path file, BasicFileAttributes attributes)
                 throws IOException {

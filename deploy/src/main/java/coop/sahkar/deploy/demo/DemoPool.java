@@ -8,9 +8,9 @@ import coop.sahkar.coordinator.FreePort;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayException;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
-import coop.sahkar.deploy.network.LongWay;
-import coop.sahkar.deploy.network.SmallInternet;
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.network.LatencyProxy;
+import coop.sahkar.deploy.network.NamespaceNetwork;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
@@ -18,7 +18,7 @@ import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.worker.gguf.ModelSizes;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.store.LocalModel;
 import coop.sahkar.worker.store.ModelOrigin;
 import coop.sahkar.worker.store.Publication;
@@ -62,13 +62,13 @@ public final class DemoPool implements AutoCloseable {
     private final Coordinator coordinator;
     private final Gateway gateway;
     private final int kvPositions;
-    private final PoolWatch watch;
+    private final DemoPoolMonitor watch;
 
     /** Machines of their own for the workers; null when all share this one. */
-    private final @Nullable SmallInternet internet;
+    private final @Nullable NamespaceNetwork internet;
 
     private final List<NodeProcess> workers = new ArrayList<>();
-    private final List<LongWay> ways = new ArrayList<>();
+    private final List<LatencyProxy> ways = new ArrayList<>();
     private @Nullable Publication publication;
     private String modelId = "";
     private boolean remoteCodecs;
@@ -82,15 +82,15 @@ public final class DemoPool implements AutoCloseable {
      * @param far whether what is sent to them may be {@linkplain DemoPool#delay delayed}
      * @param llama folder of the llama.cpp release that they compute with; null: the bundled one
      */
-    public record Crew(
+    public record WorkerConfig(
             int workers, int threads, int drainSeconds, boolean far, @Nullable Path llama) {
         /** Workers close to each other. */
-        public Crew(int workers, int threads, int drainSeconds) {
+        public WorkerConfig(int workers, int threads, int drainSeconds) {
             this(workers, threads, drainSeconds, false, null);
         }
 
         /** Workers that leave at once: who ends the demo waits for nobody. */
-        public Crew(int workers, int threads) {
+        public WorkerConfig(int workers, int threads) {
             this(workers, threads, 0);
         }
     }
@@ -100,12 +100,12 @@ public final class DemoPool implements AutoCloseable {
             Coordinator coordinator,
             Gateway gateway,
             int kvPositions,
-            @Nullable SmallInternet internet) {
+            @Nullable NamespaceNetwork internet) {
         this.folder = folder;
         this.coordinator = coordinator;
         this.gateway = gateway;
         this.kvPositions = kvPositions;
-        this.watch = new PoolWatch(coordinator, this::firstDead);
+        this.watch = new DemoPoolMonitor(coordinator, this::firstDead);
         this.internet = internet;
     }
 
@@ -125,7 +125,7 @@ public final class DemoPool implements AutoCloseable {
      * @param internet gives each worker a machine of its own; null: all share this one
      * @param time the coordinator's clock; the workers get its timeout factor
      */
-    public static DemoPool start(Policy policy, @Nullable SmallInternet internet, Time time) {
+    public static DemoPool start(Policy policy, @Nullable NamespaceNetwork internet, Time time) {
         try {
             DemoFolder folder = DemoFolder.make(Path.of(System.getProperty("java.io.tmpdir")));
             try {
@@ -140,7 +140,7 @@ public final class DemoPool implements AutoCloseable {
     }
 
     private static DemoPool start(
-            DemoFolder folder, Policy policy, @Nullable SmallInternet internet, Time time) {
+            DemoFolder folder, Policy policy, @Nullable NamespaceNetwork internet, Time time) {
         Coordinator coordinator =
                 Coordinator.start(
                         CoordinatorOptions.single("demo", folder.path().resolve("coordinator"))
@@ -164,7 +164,7 @@ public final class DemoPool implements AutoCloseable {
     private static Gateway gateway(Coordinator coordinator, String host) {
         GatewayOptions usual = GatewayOptions.defaults();
         int first = usual.port();
-        int last = StartRecorder.records() ? first : first + PORTS * PORTS_APART; // for people
+        int last = AotCacheRecorder.records() ? first : first + PORTS * PORTS_APART; // for people
         for (int port = first; port < last; port += PORTS_APART) {
             try {
                 return Gateway.start(coordinator, usual.at(host, port));
@@ -186,7 +186,8 @@ public final class DemoPool implements AutoCloseable {
      * @param step is told what is done next
      * @throws DemoException in a sentence, if that fails or takes too long
      */
-    public void serve(Path launcher, Path model, Crew crew, int stages, Consumer<String> step)
+    public void serve(
+            Path launcher, Path model, WorkerConfig crew, int stages, Consumer<String> step)
             throws InterruptedException {
         try {
             serve(launcher, LocalModel.open(model), crew, stages, step);
@@ -201,7 +202,7 @@ public final class DemoPool implements AutoCloseable {
      * @param model is closed with the pool
      */
     public void serve(
-            Path launcher, ModelOrigin model, Crew crew, int stages, Consumer<String> step)
+            Path launcher, ModelOrigin model, WorkerConfig crew, int stages, Consumer<String> step)
             throws InterruptedException {
         startWorkers(launcher, model, crew, stages, step);
         publish(model, stages, step);
@@ -213,7 +214,7 @@ public final class DemoPool implements AutoCloseable {
      * @return the llama.cpp release that they report
      */
     public String startWorkers(
-            Path launcher, ModelOrigin model, Crew crew, int stages, Consumer<String> step)
+            Path launcher, ModelOrigin model, WorkerConfig crew, int stages, Consumer<String> step)
             throws InterruptedException {
         try {
             long bytes = model.model().fileBytes();
@@ -235,13 +236,13 @@ public final class DemoPool implements AutoCloseable {
             throws InterruptedException {
         try {
             long bytes = model.model().fileBytes();
-            step.accept("publishing %s, %s".formatted(model.fileName(), Amounts.bytes(bytes)));
+            step.accept("publishing %s, %s".formatted(model.fileName(), HumanFormat.bytes(bytes)));
             PublishOptions options =
                     PublishOptions.local(List.of(address()), coordinator.time())
                             .withMinStages(stages)
                             .withSources(List.of(), model.needed())
                             .withBind(new InetSocketAddress(host(), 0), host());
-            publication = Publisher.publish(model, options, Progress.NONE);
+            publication = Publisher.publish(model, options, ProgressListener.NONE);
             modelId = publication.modelId();
             publication.warning().ifPresent(step);
             step.accept("workers fetch and load their parts");
@@ -273,7 +274,7 @@ public final class DemoPool implements AutoCloseable {
         return Math.max(LEAST_ROOM_BYTES, parts * (kvBytes / stages + buffers));
     }
 
-    private NodeProcess prepared(Path launcher, String id, Crew crew, long memory)
+    private NodeProcess prepared(Path launcher, String id, WorkerConfig crew, long memory)
             throws IOException {
         if (internet != null) {
             internet.join(id);
@@ -291,13 +292,13 @@ public final class DemoPool implements AutoCloseable {
     private List<String> far() throws IOException {
         InetAddress here = InetAddress.getLoopbackAddress();
         int port = FreePort.pick();
-        ways.add(LongWay.open(FAR, new InetSocketAddress(here, port)));
+        ways.add(LatencyProxy.open(FAR, new InetSocketAddress(here, port)));
         return List.of("--listen", LOOPBACK + ":" + port, "--advertise", FAR);
     }
 
     /**
      * From now on what one worker sends to another, or this process to a worker, takes so long, and
-     * so does what comes back. Only for workers that are {@linkplain Crew#far far}.
+     * so does what comes back. Only for workers that are {@linkplain WorkerConfig#far far}.
      */
     public void delay(long millis) {
         ways.forEach(way -> way.takes(millis));
@@ -381,7 +382,7 @@ public final class DemoPool implements AutoCloseable {
         watch.await("the network to be whole", this::whole);
     }
 
-    private SmallInternet network() {
+    private NamespaceNetwork network() {
         if (internet == null) {
             throw new IllegalStateException("the workers share one machine");
         }
@@ -451,18 +452,18 @@ public final class DemoPool implements AutoCloseable {
 
     /** The chain of workers as a picture. */
     public String picture() {
-        List<ChainPicture.Link> chain = new ArrayList<>();
+        List<RouteDiagram.Box> chain = new ArrayList<>();
         for (WorkerStatus worker : workers()) {
             String id = worker.getHello().getWorkerId();
             for (ShardReport shard : worker.getShardsList()) {
-                if (PoolWatch.serves(shard)) {
+                if (DemoPoolMonitor.serves(shard)) {
                     Span span = new Span(shard.getSpan().getFirst(), shard.getSpan().getEnd());
-                    chain.add(new ChainPicture.Link(id, pid(id), span));
+                    chain.add(new RouteDiagram.Box(id, pid(id), span));
                 }
             }
         }
-        chain.sort(Comparator.comparing(ChainPicture.Link::span));
-        return ChainPicture.draw(chain);
+        chain.sort(Comparator.comparing(RouteDiagram.Box::span));
+        return RouteDiagram.draw(chain);
     }
 
     /** Where models and the like may be put for the time of the demo. */
@@ -510,7 +511,7 @@ public final class DemoPool implements AutoCloseable {
         }
         gateway.close();
         coordinator.close();
-        ways.forEach(LongWay::close);
+        ways.forEach(LatencyProxy::close);
         folder.close();
     }
 }

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.demo;
 
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.worker.ring.RingOptions;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
 final class NodeProcess implements AutoCloseable {
     /** Variables that the launcher reads, not a command. */
     private static final Set<String> FOR_EACH_JVM =
-            Set.of(StartRecorder.VARIABLE, "SAHKAR_JAVA_OPTS");
+            Set.of(AotCacheRecorder.VARIABLE, "SAHKAR_JAVA_OPTS");
 
     /** Options that give a worker on loopback the codecs that separate machines negotiate. */
     static final List<String> REMOTE_CODECS =
@@ -55,11 +55,11 @@ final class NodeProcess implements AutoCloseable {
     static NodeProcess prepare(
             Path launcher,
             String id,
-            DemoPool.Crew crew,
+            DemoPool.WorkerConfig crew,
             String coordinator,
             long memoryBytes,
             Path folder,
-            @Nullable SmallInternet internet,
+            @Nullable NamespaceNetwork internet,
             List<String> options)
             throws IOException {
         Path data = Files.createDirectories(folder.resolve(id));
@@ -118,7 +118,7 @@ final class NodeProcess implements AutoCloseable {
             String raftListen,
             String join,
             Path folder,
-            @Nullable SmallInternet internet)
+            @Nullable NamespaceNetwork internet)
             throws IOException {
         Path data = Files.createDirectories(folder.resolve(id));
         Path noSettings = data.resolve("settings.properties");
@@ -208,7 +208,7 @@ final class NodeProcess implements AutoCloseable {
 
     /** One whose start is recorded has that to write when it ends. */
     private static int endSeconds() {
-        return StartRecorder.records() ? StartRecorder.WRITE_SECONDS : END_SECONDS;
+        return AotCacheRecorder.records() ? AotCacheRecorder.WRITE_SECONDS : END_SECONDS;
     }
 
     @Override

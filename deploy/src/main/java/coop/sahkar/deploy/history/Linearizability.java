@@ -39,13 +39,13 @@ public final class Linearizability {
     private final Operation[] open; // without an answer
     private final BitSet done = new BitSet();
     private final BitSet used = new BitSet();
-    private final Set<Seen> seen = new HashSet<>();
+    private final Set<State> seen = new HashSet<>();
     private String value;
     private int first; // those before it are done
     private int left;
 
     /** What leads to the same future. */
-    private record Seen(int first, BitSet done, BitSet used, String value) {}
+    private record State(int first, BitSet done, BitSet used, String value) {}
 
     /** A choice, and what it was made from. */
     private static final class Node {
@@ -109,20 +109,20 @@ public final class Linearizability {
         Set<String> values = new HashSet<>();
         for (Operation one : operations) {
             switch (one.action()) {
-                case Action.Read(String value) -> values.add(value);
-                case Action.Swap(String expected, _) -> values.add(expected);
-                case Action.Write _ -> {}
+                case RegisterAction.Read(String value) -> values.add(value);
+                case RegisterAction.Swap(String expected, _) -> values.add(expected);
+                case RegisterAction.Write _ -> {}
             }
         }
         return values;
     }
 
     /** Which value is there afterwards because of it; null for a read. */
-    static @Nullable String given(Action action) {
+    static @Nullable String given(RegisterAction action) {
         return switch (action) {
-            case Action.Read _ -> null;
-            case Action.Write(String value) -> value;
-            case Action.Swap(_, String value) -> value;
+            case RegisterAction.Read _ -> null;
+            case RegisterAction.Write(String value) -> value;
+            case RegisterAction.Swap(_, String value) -> value;
         };
     }
 
@@ -167,7 +167,7 @@ public final class Linearizability {
         int count = 0;
         for (int i = first; i < known.length && known[i].calledNanos() <= bound; i++) {
             if (!done.get(i)) {
-                if (known[i].action().equals(new Action.Read(value))) {
+                if (known[i].action().equals(new RegisterAction.Read(value))) {
                     return new int[] {i};
                 }
                 if (count == all.length - open.length) {
@@ -198,7 +198,7 @@ public final class Linearizability {
         }
         value = next;
         BitSet rest = done.get(first, known.length);
-        if (seen.add(new Seen(first, rest, (BitSet) used.clone(), value))) {
+        if (seen.add(new State(first, rest, (BitSet) used.clone(), value))) {
             return true;
         }
         mark(candidate, false);
@@ -226,11 +226,11 @@ public final class Linearizability {
     }
 
     /** The value after an action; null if it cannot come out so now. */
-    private @Nullable String after(Action action) {
+    private @Nullable String after(RegisterAction action) {
         return switch (action) {
-            case Action.Read(String read) -> read.equals(value) ? value : null;
-            case Action.Write(String written) -> written;
-            case Action.Swap(String expected, String written) ->
+            case RegisterAction.Read(String read) -> read.equals(value) ? value : null;
+            case RegisterAction.Write(String written) -> written;
+            case RegisterAction.Swap(String expected, String written) ->
                     expected.equals(value) ? written : null;
         };
     }

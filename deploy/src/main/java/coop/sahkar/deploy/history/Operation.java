@@ -9,7 +9,7 @@ package coop.sahkar.deploy.history;
  * @param returnedNanos when its answer came; {@link #NEVER} if it may take effect at any time since
  *     its call, or not at all
  */
-public record Operation(String by, Action action, long calledNanos, long returnedNanos) {
+public record Operation(String by, RegisterAction action, long calledNanos, long returnedNanos) {
     /** No answer that says what happened. */
     public static final long NEVER = Long.MAX_VALUE;
 
@@ -26,9 +26,9 @@ public record Operation(String by, Action action, long calledNanos, long returne
     String since(long startNanos) {
         String what =
                 switch (action) {
-                    case Action.Read(String value) -> "reads " + value;
-                    case Action.Write(String value) -> "writes " + value;
-                    case Action.Swap(String expected, String value) ->
+                    case RegisterAction.Read(String value) -> "reads " + value;
+                    case RegisterAction.Write(String value) -> "writes " + value;
+                    case RegisterAction.Swap(String expected, String value) ->
                             "swaps %s for %s".formatted(expected, value);
                 };
         double called = (calledNanos - startNanos) / 1e6;

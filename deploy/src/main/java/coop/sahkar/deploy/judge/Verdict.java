@@ -14,7 +14,7 @@ public sealed interface Verdict {
      * @param token the one at which it parts, from 1
      * @param gap between the logits of the two
      */
-    record OtherWords(int token, double gap) implements Verdict {}
+    record Diverged(int token, double gap) implements Verdict {}
 
     /**
      * It has a token that the model would not have chosen.
@@ -33,7 +33,7 @@ public sealed interface Verdict {
     default String inWords() {
         return switch (this) {
             case Same() -> "said the same";
-            case OtherWords(int token, double gap) ->
+            case Diverged(int token, double gap) ->
                     String.format(
                             Locale.ROOT,
                             "went on in other words at token %d, where two were even to %.2f",

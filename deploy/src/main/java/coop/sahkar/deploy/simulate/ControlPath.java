@@ -18,11 +18,11 @@ final class ControlPath {
 
     final VirtualWorker worker;
     final VirtualCoordinator coordinator;
-    private final Agenda agenda;
-    private final Chance chance;
+    private final EventScheduler agenda;
+    private final SeededRandom chance;
     private final int latencyMillis;
-    private final Way up = new Way();
-    private final Way down = new Way();
+    private final Direction up = new Direction();
+    private final Direction down = new Direction();
 
     /** The newest stream that the worker opened. */
     long stream;
@@ -45,7 +45,7 @@ final class ControlPath {
     /** What the coordinator assigned last on it. */
     @org.jspecify.annotations.Nullable Object assigned;
 
-    private final class Way {
+    private final class Direction {
         private final Deque<Runnable> held = new ArrayDeque<>();
         private int cuts;
         private int cutNumber;
@@ -88,7 +88,10 @@ final class ControlPath {
     }
 
     ControlPath(
-            VirtualWorker worker, VirtualCoordinator coordinator, Agenda agenda, Chance chance) {
+            VirtualWorker worker,
+            VirtualCoordinator coordinator,
+            EventScheduler agenda,
+            SeededRandom chance) {
         this.worker = worker;
         this.coordinator = coordinator;
         this.agenda = agenda;

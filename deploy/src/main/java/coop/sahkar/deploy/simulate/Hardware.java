@@ -17,7 +17,7 @@ record Hardware(
     private static final long GIGABYTE = 1000 * MEGABYTE;
 
     /** What a donor's computer may be; one in ten lies about its speed. */
-    static Hardware draw(Chance chance) {
+    static Hardware draw(SeededRandom chance) {
         long speed = chance.spread(10 * GIGABYTE, 100 * GIGABYTE);
         long claimed = speed;
         if (chance.happens(0.1)) {

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.simulate;
 
-import coop.sahkar.coordinator.placement.PoolSight;
+import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
@@ -13,7 +13,7 @@ import coop.sahkar.coordinator.state.Transition;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.engine.StageShape;
-import coop.sahkar.worker.engine.SteppedEngine.SessionLook;
+import coop.sahkar.worker.engine.SteppedEngine.SessionSnapshot;
 import java.util.List;
 import java.util.Set;
 import java.util.SortedMap;
@@ -24,10 +24,10 @@ import java.util.TreeSet;
 final class Invariants {
     private static final int MOST_SHARDS_PER_WORKER = 4096;
 
-    private final BookKeeping books = new BookKeeping();
+    private final LedgerChecker books = new LedgerChecker();
 
     /** What must be true of the ledger. */
-    BookKeeping books() {
+    LedgerChecker books() {
         return books;
     }
 
@@ -68,7 +68,7 @@ final class Invariants {
     }
 
     /** A coordinator's plan was adopted. */
-    void adopted(PoolSight sight, Placement next) {
+    void adopted(PlacementSnapshot sight, Placement next) {
         next.assignments().forEach((worker, shards) -> fits(sight.state(), worker, shards));
         new MakeBeforeBreak(sight, next).check();
     }
@@ -80,7 +80,7 @@ final class Invariants {
         for (AssignedShard shard : shards) {
             ModelRecord model = state.models().get(shard.modelId());
             if (model == null) {
-                throw new Violation("a part of no model is placed: " + shard);
+                throw new InvariantViolation("a part of no model is placed: " + shard);
             }
             ModelFootprint footprint = model.footprint();
             bytes += footprint.memoryBytes(shard.span(), shard.kvCells());
@@ -154,7 +154,7 @@ final class Invariants {
     private static void logs(VirtualWorker worker, long most) {
         long logged = 0;
         for (VirtualStage stage : worker.stages()) {
-            for (SessionLook session : stage.engine().sessions()) {
+            for (SessionSnapshot session : stage.engine().sessions()) {
                 logged += session.logBytes();
             }
         }
@@ -167,15 +167,15 @@ final class Invariants {
         Set<Integer> sequences = new TreeSet<>();
         int held = 0;
         int reserved = 0;
-        List<SessionLook> sessions = stage.engine().sessions();
-        for (SessionLook session : sessions) {
+        List<SessionSnapshot> sessions = stage.engine().sessions();
+        for (SessionSnapshot session : sessions) {
             reserved += session.maxPositions();
             if (session.outside()) {
                 continue; // on its way to another worker
             }
             held += inCache(workerId, stage, session, sequences);
         }
-        for (SessionLook rests : stage.engine().resting()) {
+        for (SessionSnapshot rests : stage.engine().resting()) {
             held += rests.outside() ? 0 : inCache(workerId, stage, rests, sequences);
         }
         require(
@@ -196,7 +196,7 @@ final class Invariants {
 
     /** The positions of a session that has a sequence of the cache, and has it alone. */
     private static int inCache(
-            String workerId, VirtualStage stage, SessionLook session, Set<Integer> sequences) {
+            String workerId, VirtualStage stage, SessionSnapshot session, Set<Integer> sequences) {
         boolean alone = sequences.add(session.sequence());
         int cells = stage.model().cells(session.sequence());
         require(
@@ -227,7 +227,7 @@ final class Invariants {
     @SuppressWarnings({"FormatStringAnnotation", "AnnotateFormatMethod"})
     private static void require(boolean holds, String sentence, Object... values) {
         if (!holds) {
-            throw new Violation(sentence.formatted(values));
+            throw new InvariantViolation(sentence.formatted(values));
         }
     }
 }

@@ -2,8 +2,8 @@ package coop.sahkar.deploy.simulate;
 
 import coop.sahkar.coordinator.liveness.ShardStatus;
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
-import coop.sahkar.coordinator.placement.PoolSight;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Placement;
 import coop.sahkar.proto.Span;
@@ -18,7 +18,7 @@ import java.util.TreeSet;
 final class MakeBeforeBreak {
     private static final int MOST_CHARS_SHOWN = 2000;
 
-    private final PoolSight sight;
+    private final PlacementSnapshot sight;
     private final Placement current;
     private final Placement next;
     private final SortedMap<String, Model> models = new TreeMap<>();
@@ -96,7 +96,7 @@ final class MakeBeforeBreak {
     /**
      * @param sight what the placement was decided on
      */
-    MakeBeforeBreak(PoolSight sight, Placement next) {
+    MakeBeforeBreak(PlacementSnapshot sight, Placement next) {
         this.sight = sight;
         this.current = sight.state().placement();
         this.next = next;
@@ -113,7 +113,7 @@ final class MakeBeforeBreak {
     }
 
     private void count(WorkerPresence worker) {
-        boolean leaves = worker.standing() == Standing.LEAVING;
+        boolean leaves = worker.standing() == State.LEAVING;
         List<AssignedShard> had = current.of(worker.workerId());
         List<AssignedShard> gets = next.of(worker.workerId());
         for (ShardStatus shard : worker.shards()) {
@@ -122,7 +122,7 @@ final class MakeBeforeBreak {
                 count(model, shard.span(), worker.workerId(), leaves, has(gets, shard));
             }
         }
-        boolean here = worker.standing() != Standing.GONE && !leaves;
+        boolean here = worker.standing() != State.GONE && !leaves;
         for (AssignedShard shard : here ? gets : List.<AssignedShard>of()) {
             Model model = models.get(shard.modelId());
             if (model != null) {
@@ -178,8 +178,8 @@ final class MakeBeforeBreak {
         return false;
     }
 
-    private Violation broken(String what, String id, Holders stays) {
-        return new Violation(
+    private InvariantViolation broken(String what, String id, Holders stays) {
+        return new InvariantViolation(
                 "placement %d %s: of it only %s stay; from %s to %s"
                         .formatted(
                                 next.generation(),

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.simulate;
 
 import coop.sahkar.governance.Policy;
 import coop.sahkar.worker.engine.EngineLimits;
-import coop.sahkar.worker.engine.LogRoom;
+import coop.sahkar.worker.engine.LogStorage;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
@@ -47,7 +47,7 @@ public record Scenario(
     private static final int SMALL = 60;
 
     /** Boundary logs that evict nothing here. */
-    private static final long ALL_BYTES = LogRoom.MEMORY_BYTES;
+    private static final long ALL_BYTES = LogStorage.MEMORY_BYTES;
 
     private static final long IDLE_MILLIS = 60_000;
     private static final int MOST_WORKERS = 20_000;
@@ -67,7 +67,7 @@ public record Scenario(
 
     /** A small world full of trouble, different for every seed. */
     public static Scenario small(long seed) {
-        Chance chance = new Chance(seed);
+        SeededRandom chance = new SeededRandom(seed);
         int workers = (int) chance.spread(2, 30);
         return new Scenario(
                 seed,
@@ -92,7 +92,7 @@ public record Scenario(
      * anybody asks.
      */
     public static Scenario kept(long seed) {
-        Chance chance = new Chance(seed ^ Long.MIN_VALUE);
+        SeededRandom chance = new SeededRandom(seed ^ Long.MIN_VALUE);
         return new Scenario(
                 seed,
                 (int) chance.spread(2, 8),
@@ -113,7 +113,7 @@ public record Scenario(
 
     /** A smaller world in which answers are hit again and again, different for every seed. */
     public static Scenario rough(long seed) {
-        Chance chance = new Chance(~seed);
+        SeededRandom chance = new SeededRandom(~seed);
         return new Scenario(
                 seed,
                 (int) chance.spread(3, 14),

@@ -27,7 +27,7 @@ final class SimulatedModels {
     private SimulatedModels() {}
 
     /** The model of a number; sizes by chance. */
-    static ModelManifest draw(int number, Chance chance) {
+    static ModelManifest draw(int number, SeededRandom chance) {
         int blocks = (int) chance.spread(4, 48);
         long blockBytes = chance.spread(20 * MEGABYTE, 160 * MEGABYTE);
         long embeddingBytes = chance.spread(20 * MEGABYTE, 300 * MEGABYTE);

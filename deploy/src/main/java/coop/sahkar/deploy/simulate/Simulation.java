@@ -18,7 +18,7 @@ public final class Simulation {
      *     seed, what it was, and what led to it
      */
     public static SimulationReport run(Scenario scenario, Consumer<String> reader) {
-        return run(scenario, reader, Planning::production, Carrier.HONEST);
+        return run(scenario, reader, PlacementStrategy::production, MessageInterceptor.HONEST);
     }
 
     /**
@@ -31,8 +31,8 @@ public final class Simulation {
     static SimulationReport run(
             Scenario scenario,
             Consumer<String> reader,
-            Supplier<Planning> planning,
-            Carrier carrier) {
+            Supplier<PlacementStrategy> planning,
+            MessageInterceptor carrier) {
         long began = System.nanoTime();
         World world = new World(scenario, reader, planning, carrier);
         try {
@@ -47,7 +47,7 @@ public final class Simulation {
         List<String> lines = world.trace().lines();
         List<String> last = lines.subList(Math.max(0, lines.size() - LINES_SHOWN), lines.size());
         String what =
-                broken instanceof Violation
+                broken instanceof InvariantViolation
                         ? String.valueOf(broken.getMessage())
                         : broken.toString();
         return "seed %d, after %.3f simulated seconds: %s%n%s%nwhat led to it:%n%s"

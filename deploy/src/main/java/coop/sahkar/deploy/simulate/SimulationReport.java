@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.simulate;
 
-import coop.sahkar.deploy.terminal.Amounts;
+import coop.sahkar.deploy.terminal.HumanFormat;
 import coop.sahkar.deploy.terminal.Table;
 import coop.sahkar.proto.Problem;
 import java.util.Comparator;
@@ -93,7 +93,7 @@ public record SimulationReport(
 
     static SimulationReport of(World world, long nanos) {
         world.countUp();
-        Tally tally = world.tally();
+        SimulationStats tally = world.tally();
         return new SimulationReport(
                 world.scenario().seed(),
                 world.simulatedSeconds(),
@@ -161,7 +161,7 @@ public record SimulationReport(
         plans.stream()
                 .max(Comparator.comparingLong(PlanTime::wallNanos))
                 .ifPresent(slowest -> table.row("slowest plan", slowest.text()));
-        table.row("fetched", fetches + " shards, " + Amounts.bytes(fetchedBytes));
+        table.row("fetched", fetches + " shards, " + HumanFormat.bytes(fetchedBytes));
         table.row(
                 "generations",
                 say(

@@ -14,7 +14,7 @@ final class Trace {
     private static final long FNV_PRIME = 0x100000001b3L;
 
     private final Deque<String> lines = new ArrayDeque<>();
-    private final Agenda agenda;
+    private final EventScheduler agenda;
     private final long startMillis;
     private final Consumer<String> reader;
     private long said;
@@ -23,7 +23,7 @@ final class Trace {
     /**
      * @param reader hears every line at once
      */
-    Trace(Agenda agenda, Consumer<String> reader) {
+    Trace(EventScheduler agenda, Consumer<String> reader) {
         this.agenda = agenda;
         this.startMillis = agenda.nowMillis();
         this.reader = reader;

@@ -4,7 +4,7 @@ import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.WorkerRecord;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.worker.agent.Backoff;
-import coop.sahkar.worker.agent.ControlPace;
+import coop.sahkar.worker.agent.ReconnectPolicy;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -17,12 +17,12 @@ final class VirtualControl {
 
     private final VirtualWorker worker;
     private final World world;
-    private final Chance chance;
+    private final SeededRandom chance;
     private final List<ControlPath> paths = new ArrayList<>();
     private final SortedMap<String, Integer> failures = new TreeMap<>();
     private long streams;
 
-    VirtualControl(VirtualWorker worker, World world, Chance chance) {
+    VirtualControl(VirtualWorker worker, World world, SeededRandom chance) {
         this.worker = worker;
         this.world = world;
         this.chance = chance;
@@ -117,12 +117,12 @@ final class VirtualControl {
     }
 
     void streamBroke(ControlPath path, long stream) {
-        lost(path, stream, ControlPace.DEFAULT.lost().millis(failed(path), chance.generator()));
+        lost(path, stream, ReconnectPolicy.DEFAULT.lost().millis(failed(path), chance.generator()));
     }
 
     /** A coordinator does not let it in. */
     void refused(ControlPath path, long stream, Problem.Kind why) {
-        Backoff pace = ControlPace.DEFAULT.after(why);
+        Backoff pace = ReconnectPolicy.DEFAULT.after(why);
         lost(path, stream, pace.millis(failed(path), chance.generator()));
     }
 

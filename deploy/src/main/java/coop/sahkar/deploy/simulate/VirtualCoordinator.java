@@ -1,17 +1,17 @@
 package coop.sahkar.deploy.simulate;
 
 import coop.sahkar.coordinator.control.FirstAssignment;
-import coop.sahkar.coordinator.liveness.Attendance;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.liveness.LatencyTable;
 import coop.sahkar.coordinator.liveness.LeaseTable;
+import coop.sahkar.coordinator.liveness.Liveness;
 import coop.sahkar.coordinator.liveness.ShardStatus;
-import coop.sahkar.coordinator.placement.PoolSight;
-import coop.sahkar.coordinator.routing.PoolDesk;
-import coop.sahkar.coordinator.routing.PoolRepairs;
+import coop.sahkar.coordinator.placement.PlacementSnapshot;
+import coop.sahkar.coordinator.routing.PoolRouteRepairer;
+import coop.sahkar.coordinator.routing.PoolRouteSelector;
 import coop.sahkar.coordinator.routing.RecentLosses;
-import coop.sahkar.coordinator.routing.RepairDesk;
-import coop.sahkar.coordinator.routing.RouteDesk;
+import coop.sahkar.coordinator.routing.RouteRepairer;
+import coop.sahkar.coordinator.routing.RouteSelector;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
@@ -26,8 +26,8 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.worker.agent.Desired;
 import coop.sahkar.worker.agent.DesiredShard;
+import coop.sahkar.worker.agent.DesiredState;
 import coop.sahkar.worker.store.ShardKey;
 import java.util.List;
 import java.util.Optional;
@@ -44,28 +44,32 @@ final class VirtualCoordinator {
     final String id;
     private final World world;
     private final VirtualLog.Replica log;
-    private final VirtualBooks books;
-    private final Chance chance;
+    private final VirtualUsagePoster books;
+    private final SeededRandom chance;
     private final SortedMap<String, ControlPath> attached = new TreeMap<>();
     private LeaseTable leases;
-    private Attendance attendance;
-    private Planning placement;
+    private Liveness attendance;
+    private PlacementStrategy placement;
     private RecentLosses losses = new RecentLosses();
-    private RouteDesk desk;
-    private RepairDesk repairs;
+    private RouteSelector desk;
+    private RouteRepairer repairs;
     private boolean up;
     private boolean sendPending;
     private int boot;
 
     VirtualCoordinator(
-            String id, World world, VirtualLog.Replica log, VirtualBooks books, Chance chance) {
+            String id,
+            World world,
+            VirtualLog.Replica log,
+            VirtualUsagePoster books,
+            SeededRandom chance) {
         this.id = id;
         this.world = world;
         this.log = log;
         this.books = books;
         this.chance = chance;
         this.leases = new LeaseTable(world.nowMillis());
-        this.attendance = new Attendance(log, leases, world::nowMillis);
+        this.attendance = new Liveness(log, leases, world::nowMillis);
         this.placement = world.newPlanning();
         this.desk = newDesk();
         this.repairs = newRepairs();
@@ -75,7 +79,7 @@ final class VirtualCoordinator {
         up = true;
         boot++;
         leases = new LeaseTable(world.nowMillis());
-        attendance = new Attendance(log, leases, world::nowMillis);
+        attendance = new Liveness(log, leases, world::nowMillis);
         placement = world.newPlanning();
         losses = new RecentLosses();
         desk = newDesk();
@@ -86,9 +90,9 @@ final class VirtualCoordinator {
         look(boot);
     }
 
-    private RouteDesk newDesk() {
-        Planning decision = placement;
-        return new PoolDesk(
+    private RouteSelector newDesk() {
+        PlacementStrategy decision = placement;
+        return new PoolRouteSelector(
                 log,
                 attendance,
                 new LatencyTable(),
@@ -99,9 +103,9 @@ final class VirtualCoordinator {
                 PoolClock.of(world::nowMillis));
     }
 
-    private RepairDesk newRepairs() {
-        Planning decision = placement;
-        return new PoolRepairs(
+    private RouteRepairer newRepairs() {
+        PlacementStrategy decision = placement;
+        return new PoolRouteRepairer(
                 log,
                 attendance,
                 new LatencyTable(),
@@ -141,11 +145,11 @@ final class VirtualCoordinator {
         return up;
     }
 
-    RouteDesk desk() {
+    RouteSelector desk() {
         return desk;
     }
 
-    RepairDesk repairs() {
+    RouteRepairer repairs() {
         return repairs;
     }
 
@@ -153,11 +157,11 @@ final class VirtualCoordinator {
         return log;
     }
 
-    VirtualBooks books() {
+    VirtualUsagePoster books() {
         return books;
     }
 
-    Attendance attendance() {
+    Liveness attendance() {
         return attendance;
     }
 
@@ -165,8 +169,8 @@ final class VirtualCoordinator {
         if (!up || boot != atBoot) {
             return;
         }
-        PoolSight sight =
-                new PoolSight(
+        PlacementSnapshot sight =
+                new PlacementSnapshot(
                         log.state(),
                         attendance.now(),
                         world.publishers().silent(),
@@ -186,7 +190,7 @@ final class VirtualCoordinator {
         world.agenda().after(world.scenario().lookMillis(), () -> look(atBoot));
     }
 
-    private void propose(PoolSight sight, Command command) {
+    private void propose(PlacementSnapshot sight, Command command) {
         Optional<Refusal> refusal = log.propose(command);
         if (refusal.isPresent()) {
             world.trace().say(id, "is refused: " + refusal.get().message());
@@ -288,7 +292,8 @@ final class VirtualCoordinator {
         PoolState state = log.state();
         long generation = state.placement().generation();
         List<AssignedShard> shards = state.placement().of(path.worker.id);
-        boolean told = path.assigned instanceof Desired sent && sent.generation() == generation;
+        boolean told =
+                path.assigned instanceof DesiredState sent && sent.generation() == generation;
         if (told && !path.leaves) {
             return;
         }
@@ -297,8 +302,8 @@ final class VirtualCoordinator {
         if (first && FirstAssignment.waits(shards.isEmpty(), since)) {
             return;
         }
-        Desired desired =
-                new Desired(
+        DesiredState desired =
+                new DesiredState(
                         generation,
                         shards.stream()
                                 .filter(s -> state.models().containsKey(s.modelId()))

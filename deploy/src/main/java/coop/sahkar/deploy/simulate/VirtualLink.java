@@ -1,8 +1,8 @@
 package coop.sahkar.deploy.simulate;
 
 import coop.sahkar.worker.engine.StageMessage;
-import coop.sahkar.worker.ring.Addressed;
-import coop.sahkar.worker.ring.OwedCloses;
+import coop.sahkar.worker.ring.AddressedMessage;
+import coop.sahkar.worker.ring.RecentCloses;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.concurrent.TimeUnit;
@@ -39,16 +39,16 @@ final class VirtualLink {
     final VirtualWorker from;
     final VirtualWorker to;
     private final VirtualRing ring;
-    private final Chance chance;
+    private final SeededRandom chance;
     private final int latencyMillis;
-    private final Deque<Addressed> held = new ArrayDeque<>();
-    private final Deque<Addressed> arrived = new ArrayDeque<>();
+    private final Deque<AddressedMessage> held = new ArrayDeque<>();
+    private final Deque<AddressedMessage> arrived = new ArrayDeque<>();
     private State state = State.CLOSED;
     private int connection;
     private long lastArrivalMillis;
     private long notBeforeMillis;
     private boolean offersAgain;
-    private OwedCloses closes = new OwedCloses();
+    private RecentCloses closes = new RecentCloses();
     private boolean saysAgain;
 
     /** Whether it was dialled only to say again which sessions are over. */
@@ -57,7 +57,7 @@ final class VirtualLink {
     /** Times in a row that nothing got through. */
     private int failures;
 
-    VirtualLink(VirtualWorker from, VirtualWorker to, VirtualRing ring, Chance chance) {
+    VirtualLink(VirtualWorker from, VirtualWorker to, VirtualRing ring, SeededRandom chance) {
         this.from = from;
         this.to = to;
         this.ring = ring;
@@ -65,7 +65,7 @@ final class VirtualLink {
         this.latencyMillis = (int) chance.spread(1, 60);
     }
 
-    void send(Addressed message) {
+    void send(AddressedMessage message) {
         ahead = false;
         boolean rests = state == State.CLOSED && ring.nowMillis() < notBeforeMillis;
         if (state == State.CLOSED && !rests) {
@@ -82,7 +82,7 @@ final class VirtualLink {
         }
     }
 
-    private void pass(Addressed message) {
+    private void pass(AddressedMessage message) {
         if (state == State.OPEN && ring.cut(from, to)) {
             held.addLast(message);
         } else if (state == State.OPEN) {
@@ -130,7 +130,7 @@ final class VirtualLink {
         closes.due(nowNanos()).forEach(this::pass);
     }
 
-    private void transmit(Addressed message) {
+    private void transmit(AddressedMessage message) {
         int sentOn = connection;
         long arrival = ring.nowMillis() + latencyMillis + chance.below(JITTER_MILLIS);
         if (ring.loose(chance)) {
@@ -144,7 +144,7 @@ final class VirtualLink {
         ring.at(lastArrivalMillis, () -> arrive(message, sentOn));
     }
 
-    private void arrive(Addressed message, int sentOn) {
+    private void arrive(AddressedMessage message, int sentOn) {
         if (sentOn == connection && state == State.OPEN && to.up()) {
             failures = 0;
             arrived.addLast(message);
@@ -155,7 +155,7 @@ final class VirtualLink {
     /** Hands over what has come, as far as the receiver takes it. */
     void deliver() {
         while (!arrived.isEmpty() && to.up() && !to.asleep()) {
-            Addressed left = to.ring().take(arrived.removeFirst());
+            AddressedMessage left = to.ring().take(arrived.removeFirst());
             if (left != null) {
                 arrived.addFirst(left);
                 deliverLater();
@@ -246,7 +246,7 @@ final class VirtualLink {
 
     /** The sender's process has ended, and what it remembered is gone. */
     void forgot() {
-        closes = new OwedCloses();
+        closes = new RecentCloses();
         saysAgain = false;
         failures = 0;
     }

@@ -28,14 +28,14 @@ final class VirtualLog {
     private static final long STEP_DOWN_MILLIS = 1500;
     private static final int LAG_MILLIS = 150;
 
-    private final Agenda agenda;
-    private final Chance chance;
+    private final EventScheduler agenda;
+    private final SeededRandom chance;
     private final Trace trace;
     private final Invariants invariants;
     private final boolean replay;
 
     /** Draws for usage, so that it leaves the course of everything else as it is. */
-    private final Chance forUsage;
+    private final SeededRandom forUsage;
 
     private final List<Replica> replicas = new ArrayList<>();
     private final Deque<Entry> entries = new ArrayDeque<>();
@@ -51,9 +51,9 @@ final class VirtualLog {
      * @param replay whether every replica applies every command itself and must come to the same
      */
     VirtualLog(
-            Agenda agenda,
-            Chance chance,
-            Chance forUsage,
+            EventScheduler agenda,
+            SeededRandom chance,
+            SeededRandom forUsage,
             Trace trace,
             Invariants invariants,
             boolean replay) {
@@ -112,12 +112,12 @@ final class VirtualLog {
         return firstIndex + entries.size();
     }
 
-    private Chance dice(Command command) {
+    private SeededRandom dice(Command command) {
         return command instanceof Command.PostUsage ? forUsage : chance;
     }
 
     private Optional<Refusal> append(Command command) {
-        Chance dice = dice(command);
+        SeededRandom dice = dice(command);
         LoggedCommand logged = new LoggedCommand(new CommandId(dice.bits(), dice.bits()), command);
         PoolState before = newest;
         Outcome outcome = Transition.apply(before, logged);
@@ -130,7 +130,7 @@ final class VirtualLog {
         return Optional.ofNullable(outcome.refusal());
     }
 
-    private void spread(Chance dice) {
+    private void spread(SeededRandom dice) {
         long index = lastIndex();
         for (Replica replica : replicas) {
             if (replica.hearsMajority() && replica.applied < index) {

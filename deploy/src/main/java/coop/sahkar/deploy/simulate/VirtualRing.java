@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.simulate;
 
 import coop.sahkar.worker.engine.StageMessage;
-import coop.sahkar.worker.ring.Addressed;
+import coop.sahkar.worker.ring.AddressedMessage;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -14,15 +14,15 @@ final class VirtualRing {
     private static final double LOOSE = 0.01;
 
     private final World world;
-    private final Carrier carrier;
-    private final Chance chance;
+    private final MessageInterceptor carrier;
+    private final SeededRandom chance;
     private final boolean loose;
     private final Map<String, VirtualLink> links = new LinkedHashMap<>();
 
     /** Pairs that are cut one way, and how often. */
     private final SortedMap<String, Integer> cuts = new TreeMap<>();
 
-    VirtualRing(World world, Carrier carrier, Chance chance) {
+    VirtualRing(World world, MessageInterceptor carrier, SeededRandom chance) {
         this.world = world;
         this.carrier = carrier;
         this.chance = chance;
@@ -43,7 +43,7 @@ final class VirtualRing {
         if (to == null) {
             world.agenda().after(1 + chance.below(100), () -> lost(from, toId, "it is not found"));
         } else {
-            link(from, to).send(new Addressed(carried, firstBlock));
+            link(from, to).send(new AddressedMessage(carried, firstBlock));
         }
     }
 
@@ -148,7 +148,7 @@ final class VirtualRing {
     }
 
     /** Whether this message comes late, or twice. */
-    boolean loose(Chance of) {
+    boolean loose(SeededRandom of) {
         return loose && of.happens(LOOSE);
     }
 

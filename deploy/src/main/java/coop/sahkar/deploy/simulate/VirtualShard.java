@@ -67,7 +67,7 @@ final class VirtualShard {
                 stats == null ? 0 : stats.queuedRows(),
                 serving() ? decodeMicros : 0,
                 0,
-                ShardStatus.Pace.UNKNOWN);
+                ShardStatus.TokenTimings.UNKNOWN);
     }
 
     private ShardStatus.Phase reportedPhase() {

@@ -8,8 +8,8 @@ import coop.sahkar.worker.engine.LoadedStage;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.SteppedEngine;
 import coop.sahkar.worker.head.GenerationStart;
-import coop.sahkar.worker.head.Reroute;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.simulate.ArithmeticStage;
 import coop.sahkar.worker.simulate.LetterVocabulary;
 import java.util.concurrent.TimeUnit;
@@ -60,13 +60,13 @@ final class VirtualStage {
                         world::nowNanos);
     }
 
-    private Rerouting rerouting() {
+    private RouteProvider rerouting() {
         return (newest, lost, why, answer) ->
-                new RepairCall(
+                new VirtualRepairCall(
                                 worker,
                                 newest,
                                 lost,
-                                (Reroute reroute) -> {
+                                (RerouteResult reroute) -> {
                                     answer.accept(reroute);
                                     turn();
                                 })

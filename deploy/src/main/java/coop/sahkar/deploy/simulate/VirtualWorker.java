@@ -3,13 +3,13 @@ package coop.sahkar.deploy.simulate;
 import coop.sahkar.coordinator.liveness.HeldShard;
 import coop.sahkar.coordinator.state.ModelFootprint;
 import coop.sahkar.worker.agent.Action;
-import coop.sahkar.worker.agent.Desired;
 import coop.sahkar.worker.agent.DesiredShard;
+import coop.sahkar.worker.agent.DesiredState;
 import coop.sahkar.worker.agent.ObservedShard;
 import coop.sahkar.worker.agent.Reconciler;
 import coop.sahkar.worker.agent.ShardPhase;
-import coop.sahkar.worker.engine.LogRoom;
-import coop.sahkar.worker.engine.SteppedDisk;
+import coop.sahkar.worker.engine.LogStorage;
+import coop.sahkar.worker.engine.SimulatedDisk;
 import coop.sahkar.worker.store.ShardKey;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -42,46 +42,47 @@ final class VirtualWorker {
     final boolean severalStages;
 
     private final World world;
-    private final Chance chance;
+    private final SeededRandom chance;
     private final VirtualControl control;
     private final SortedMap<ShardKey, VirtualShard> shards = new TreeMap<>();
     private final SortedSet<ShardKey> onDisk = new TreeSet<>();
-    private final RingEnd ring;
-    private SteppedDisk disk;
+    private final VirtualSessionDirectory ring;
+    private SimulatedDisk disk;
     private long diskFreeMillis;
     private final Deque<Runnable> postponed = new ArrayDeque<>();
-    private Desired desired = Desired.NOTHING;
+    private DesiredState desired = DesiredState.NOTHING;
     private boolean up;
     private boolean asleep;
     private boolean slowDisk;
     private double slowness = 1;
     private long apart;
-    private Departure departure;
+    private VirtualDrain departure;
     private int boot;
     private long newestHeard;
     private long startedMillis;
     private boolean employed;
 
-    VirtualWorker(String id, Hardware hardware, boolean severalStages, World world, Chance chance) {
+    VirtualWorker(
+            String id, Hardware hardware, boolean severalStages, World world, SeededRandom chance) {
         this.id = id;
         this.hardware = hardware;
         this.severalStages = severalStages;
         this.world = world;
         this.chance = chance;
-        this.ring = new RingEnd(this, world.ring());
+        this.ring = new VirtualSessionDirectory(this, world.ring());
         this.disk = newDisk();
-        this.departure = new Departure(this, world);
+        this.departure = new VirtualDrain(this, world);
         this.control = new VirtualControl(this, world, chance);
     }
 
     /** What the boundary logs of its stages share. */
-    LogRoom logs() {
+    LogStorage logs() {
         return disk.room();
     }
 
-    private SteppedDisk newDisk() {
+    private SimulatedDisk newDisk() {
         Scenario scenario = world.scenario();
-        return new SteppedDisk(
+        return new SimulatedDisk(
                 scenario.logBytes(), scenario.logPages(), LOG_PAGE_BYTES, this::writeLater);
     }
 
@@ -104,7 +105,7 @@ final class VirtualWorker {
     }
 
     /** Its end of the ring. */
-    RingEnd ring() {
+    VirtualSessionDirectory ring() {
         return ring;
     }
 
@@ -192,7 +193,7 @@ final class VirtualWorker {
         return departure.begun();
     }
 
-    Desired desired() {
+    DesiredState desired() {
         return desired;
     }
 
@@ -208,7 +209,7 @@ final class VirtualWorker {
     void start() {
         up = true;
         boot++;
-        desired = Desired.NOTHING;
+        desired = DesiredState.NOTHING;
         newestHeard = 0;
         employed = false;
         startedMillis = world.nowMillis();
@@ -227,7 +228,7 @@ final class VirtualWorker {
         List<VirtualShard> lost = List.copyOf(shards.values());
         up = false;
         asleep = false;
-        departure = new Departure(this, world);
+        departure = new VirtualDrain(this, world);
         boot++;
         postponed.clear();
         shards.clear();
@@ -258,7 +259,7 @@ final class VirtualWorker {
 
     /** Whatever the pool wants from here on: it has to do without. */
     void letGo() {
-        desired = new Desired(Long.MAX_VALUE, List.of());
+        desired = new DesiredState(Long.MAX_VALUE, List.of());
         reconcile();
     }
 
@@ -319,7 +320,7 @@ final class VirtualWorker {
     }
 
     /** A coordinator says what it should hold. */
-    void assign(ControlPath path, long stream, Desired next) {
+    void assign(ControlPath path, long stream, DesiredState next) {
         if (up && path.stream == stream && path.welcomed) {
             newestHeard = Math.max(newestHeard, next.generation());
             desired = desired.or(next);
@@ -337,7 +338,7 @@ final class VirtualWorker {
         do {
             List<ObservedShard> observed =
                     shards.values().stream().map(VirtualShard::observed).toList();
-            Desired wanted = leaving() ? departure.served(desired) : desired;
+            DesiredState wanted = leaving() ? departure.served(desired) : desired;
             actions = Reconciler.next(wanted, observed, hardware.memoryBytes(), world.nowMillis());
             actions.forEach(this::carryOut);
             rounds++;
@@ -458,7 +459,7 @@ final class VirtualWorker {
     private void drop(ShardKey key) {
         VirtualShard shard = shards.remove(key);
         if (shard != null && shard.serving()) {
-            throw new Violation(id + " drops a shard that serves: " + key.described());
+            throw new InvariantViolation(id + " drops a shard that serves: " + key.described());
         }
     }
 
@@ -472,7 +473,8 @@ final class VirtualWorker {
     private VirtualShard phase(ShardKey key, ShardPhase phase) {
         VirtualShard shard = shards.get(key);
         if (shard == null) {
-            throw new Violation(id + " is told to act on a shard it has not: " + key.described());
+            throw new InvariantViolation(
+                    id + " is told to act on a shard it has not: " + key.described());
         }
         boolean served = shard.serving();
         shard.phase = phase;

@@ -33,23 +33,23 @@ final class World {
     private final Scenario scenario;
     private static final int MOST_FRIENDS = 4;
 
-    private final Supplier<Planning> planning;
-    private final Agenda agenda = new Agenda(START_MILLIS);
+    private final Supplier<PlacementStrategy> planning;
+    private final EventScheduler agenda = new EventScheduler(START_MILLIS);
     private final Trace trace;
-    private final Tally tally = new Tally();
+    private final SimulationStats tally = new SimulationStats();
     private final Invariants invariants = new Invariants();
-    private final Coverage coverage;
+    private final ActualCoverage coverage;
     private final VirtualLog log;
-    private final Answers answers;
+    private final VirtualWorkload answers;
     private final VirtualRing ring;
-    private final Troubles troubles;
-    private final GapWatch gapWatch;
-    private final Publishers publishers;
-    private final Chance joining;
-    private final Chance asking;
+    private final VirtualFaults troubles;
+    private final GapMonitor gapWatch;
+    private final VirtualPublishers publishers;
+    private final SeededRandom joining;
+    private final SeededRandom asking;
 
     /** Draws for what workers can, so that it leaves the course of everything else as it is. */
-    private final Chance abilities;
+    private final SeededRandom abilities;
 
     /** Whether some workers are of an older release. */
     private final boolean mixed;
@@ -62,37 +62,38 @@ final class World {
     private final List<VirtualWorker> workers = new ArrayList<>();
     private final List<String> models = new ArrayList<>();
     private int joined;
-    private @Nullable Violation broken;
+    private @Nullable InvariantViolation broken;
 
     World(
             Scenario scenario,
             Consumer<String> reader,
-            Supplier<Planning> planning,
-            Carrier carrier) {
+            Supplier<PlacementStrategy> planning,
+            MessageInterceptor carrier) {
         this.planning = planning;
-        Chance chance = new Chance(scenario.seed() * 0x9E3779B97F4A7C15L + 1);
+        SeededRandom chance = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 1);
         this.scenario = scenario;
         this.trace = new Trace(agenda, reader);
-        this.coverage = new Coverage(agenda, trace);
+        this.coverage = new ActualCoverage(agenda, trace);
         boolean replay = scenario.checksEveryEvent();
-        Chance forUsage = new Chance(scenario.seed() * 0x9E3779B97F4A7C15L + 2);
+        SeededRandom forUsage = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 2);
         this.log =
                 new VirtualLog(agenda, chance.split(), forUsage.split(), trace, invariants, replay);
-        this.answers = new Answers(this, chance.split());
+        this.answers = new VirtualWorkload(this, chance.split());
         this.ring = new VirtualRing(this, carrier, chance.split());
-        this.troubles = new Troubles(this, chance.split());
-        this.gapWatch = new GapWatch(this);
+        this.troubles = new VirtualFaults(this, chance.split());
+        this.gapWatch = new GapMonitor(this);
         this.joining = chance.split();
         this.asking = chance.split();
-        this.abilities = new Chance(scenario.seed() * 0x9E3779B97F4A7C15L + 3);
+        this.abilities = new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 3);
         this.publishers =
-                new Publishers(this, new Chance(scenario.seed() * 0x9E3779B97F4A7C15L + 4));
+                new VirtualPublishers(
+                        this, new SeededRandom(scenario.seed() * 0x9E3779B97F4A7C15L + 4));
         this.mixed = abilities.happens(0.3);
         this.friends = abilities.happens(0.5) && scenario.workers() <= MOST_FRIENDS;
         for (int i = 1; i <= scenario.coordinators(); i++) {
             String id = "coordinator-" + i;
             VirtualLog.Replica replica = log.replica(id);
-            VirtualBooks books = new VirtualBooks(id, this, replica, forUsage.split());
+            VirtualUsagePoster books = new VirtualUsagePoster(id, this, replica, forUsage.split());
             coordinators.add(new VirtualCoordinator(id, this, replica, books, chance.split()));
         }
         for (int i = 0; i < scenario.models(); i++) {
@@ -140,12 +141,14 @@ final class World {
         long latestMillis = agenda.nowMillis() + ANSWERS_END_MILLIS;
         while (!answers.running().isEmpty() || gapWatch.closing()) {
             if (agenda.nowMillis() >= latestMillis) {
-                throw new Violation(
+                throw new InvariantViolation(
                         "the world has healed, gaps are in %s, and %d answers neither end nor fail: %s"
                                 .formatted(
                                         coverage.gaps(),
                                         answers.running().size(),
-                                        answers.running().stream().map(Answer::id).toList()));
+                                        answers.running().stream()
+                                                .map(VirtualGeneration::id)
+                                                .toList()));
             }
             runUntil(agenda.nowMillis() + 5 * SECOND);
         }
@@ -242,7 +245,7 @@ final class World {
         var _ = any.log().propose(new RaiseLevel(FeatureLevel.KNOWN));
     }
 
-    private void publish(ModelManifest manifest, Chance chance) {
+    private void publish(ModelManifest manifest, SeededRandom chance) {
         VirtualCoordinator coordinator = anyCoordinator(chance);
         try {
             if (coordinator != null) {
@@ -257,7 +260,7 @@ final class World {
                 coverage.publish(manifest.id(), manifest.blockCount());
                 var refusal = coordinator.log().propose(command);
                 if (refusal.isPresent()) {
-                    throw new Violation("a model is refused: " + refusal.get().message());
+                    throw new InvariantViolation("a model is refused: " + refusal.get().message());
                 }
                 models.add(manifest.id());
                 trace.say(manifest.name(), "is published");
@@ -314,11 +317,11 @@ final class World {
         return byId.get(id);
     }
 
-    @Nullable VirtualWorker anyWorker(Chance chance) {
+    @Nullable VirtualWorker anyWorker(SeededRandom chance) {
         return workers.isEmpty() ? null : chance.pick(workers);
     }
 
-    @Nullable VirtualCoordinator anyCoordinator(Chance chance) {
+    @Nullable VirtualCoordinator anyCoordinator(SeededRandom chance) {
         List<VirtualCoordinator> up = coordinators.stream().filter(VirtualCoordinator::up).toList();
         return up.isEmpty() ? null : chance.pick(up);
     }
@@ -338,7 +341,7 @@ final class World {
     ModelRecord model(String modelId) {
         ModelRecord model = log.newest().models().get(modelId);
         if (model == null) {
-            throw new Violation("a worker is to hold a part of no model: " + modelId);
+            throw new InvariantViolation("a worker is to hold a part of no model: " + modelId);
         }
         return model;
     }
@@ -355,7 +358,7 @@ final class World {
     }
 
     /** What a coordinator that starts decides with. */
-    Planning newPlanning() {
+    PlacementStrategy newPlanning() {
         return planning.get();
     }
 
@@ -363,7 +366,7 @@ final class World {
         return scenario;
     }
 
-    Agenda agenda() {
+    EventScheduler agenda() {
         return agenda;
     }
 
@@ -375,7 +378,7 @@ final class World {
         return trace;
     }
 
-    Tally tally() {
+    SimulationStats tally() {
         return tally;
     }
 
@@ -383,7 +386,7 @@ final class World {
         return invariants;
     }
 
-    Coverage coverage() {
+    ActualCoverage coverage() {
         return coverage;
     }
 
@@ -395,11 +398,11 @@ final class World {
         return log.newest().policy();
     }
 
-    Publishers publishers() {
+    VirtualPublishers publishers() {
         return publishers;
     }
 
-    Answers answers() {
+    VirtualWorkload answers() {
         return answers;
     }
 
@@ -418,7 +421,7 @@ final class World {
      */
     void broken(String sentence) {
         if (broken == null) {
-            broken = new Violation(sentence);
+            broken = new InvariantViolation(sentence);
         }
     }
 

@@ -35,7 +35,7 @@ public final class Progress implements AutoCloseable {
 
     private static Progress start(String what, long total, String unit, long unitSize) {
         PrintStream err = System.err;
-        if (!Streams.errorsAreTerminal()) {
+        if (!StandardStreams.errorsAreTerminal()) {
             err.println(what + " ...");
             return new Progress(null);
         }

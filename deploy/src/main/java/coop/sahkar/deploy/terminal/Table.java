@@ -31,7 +31,7 @@ public final class Table {
 
     @Override
     public String toString() {
-        return toString(Streams.columns());
+        return toString(StandardStreams.columns());
     }
 
     /** For a terminal of so many columns. */

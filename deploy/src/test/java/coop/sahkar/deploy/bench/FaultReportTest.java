@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Test;
 
 class FaultReportTest {
     private static final Verdict SAME = new Verdict.Same();
-    private static final Verdict OTHER_WORDS = new Verdict.OtherWords(57, 0.25);
+    private static final Verdict OTHER_WORDS = new Verdict.Diverged(57, 0.25);
 
     @Test
     void otherWordsAreCountedAndRight() {
@@ -35,12 +35,12 @@ class FaultReportTest {
         assertThat(report(strike(false, SAME)).right()).isFalse();
     }
 
-    private static FaultReport report(FaultReport.Strike... strikes) {
+    private static FaultReport report(FaultReport.Trial... strikes) {
         List<String> targets = List.of("head", "middle", "tail");
         return new FaultReport("KILL", 300, 40, 0, targets, Stream.of(strikes).toList());
     }
 
-    private static FaultReport.Strike strike(boolean finished, Verdict verdict) {
-        return new FaultReport.Strike(0, 5, finished, true, verdict, 900, 50, 1, 0, 305, "lost");
+    private static FaultReport.Trial strike(boolean finished, Verdict verdict) {
+        return new FaultReport.Trial(0, 5, finished, true, verdict, 900, 50, 1, 0, 305, "lost");
     }
 }

@@ -31,7 +31,7 @@ class GatewayBenchTest {
 
     @Test
     void aHundredReadersGetEveryTokenOnceBesideSomeThatTakeNothing() throws Exception {
-        GatewayFigures figures;
+        GatewayReport figures;
         try (GatewayBench bench = new GatewayBench(PLAN, _ -> {}, TestDefaults.TIME)) {
             figures = bench.run();
         }

@@ -84,7 +84,7 @@ class DiagnosisTest {
         assertThat(findings().getFirst().mend()).contains("/data/worker/tls");
         certificateEnds = NOW.minus(Duration.ofDays(3));
         first(Urgency.NOW, "worker/here of forest has expired");
-        assertThat(findings()).noneMatch(found -> found.fault() == Fault.CERTIFICATE_REFUSED);
+        assertThat(findings()).noneMatch(found -> found.fault() == FindingType.CERTIFICATE_REFUSED);
     }
 
     @Test
@@ -221,10 +221,10 @@ class DiagnosisTest {
 
     private List<Finding> findings() {
         return Diagnosis.of(
-                new Symptoms(
+                new HealthSnapshot(
                         NOW,
                         "1.0",
-                        List.of(new Symptoms.Disk(Path.of("/data/worker"), freeBytes)),
+                        List.of(new HealthSnapshot.Disk(Path.of("/data/worker"), freeBytes)),
                         List.of(certificate()),
                         refused ? List.of(certificate()) : List.of(),
                         new Machine(8 * GIB, 5 * GIB, 2),
@@ -236,8 +236,8 @@ class DiagnosisTest {
                         others));
     }
 
-    private Symptoms.Certificate certificate() {
-        return new Symptoms.Certificate(
+    private HealthSnapshot.Certificate certificate() {
+        return new HealthSnapshot.Certificate(
                 "worker/here of forest", Path.of("/data/worker/tls"), certificateEnds);
     }
 

@@ -2,7 +2,7 @@ package coop.sahkar.deploy.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.cli.LedgerCalls.Books;
+import coop.sahkar.deploy.cli.LedgerClient.LedgerSnapshot;
 import coop.sahkar.proto.v1.LedgerAccount;
 import coop.sahkar.proto.v1.LedgerAmount;
 import coop.sahkar.proto.v1.LedgerHead;
@@ -13,8 +13,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class LedgerReportTest {
-    private static final Books BOOKS =
-            new Books(
+    private static final LedgerSnapshot BOOKS =
+            new LedgerSnapshot(
                     LedgerHead.newBuilder()
                             .setAtMillis(1_700_000_000_000L)
                             .setEarnedMicros(1_500_000)

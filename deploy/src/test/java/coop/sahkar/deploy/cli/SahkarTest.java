@@ -209,7 +209,7 @@ class SahkarTest {
         // The built-in default is the address that this machine's coordinator last listened on.
         String local = closed.address();
         Path coordinator = Files.createDirectory(folder.resolve("coordinator"));
-        new KeptAddresses(Endpoint.parse(local), List.of(), false).write(coordinator);
+        new SavedAddresses(Endpoint.parse(local), List.of(), false).write(coordinator);
         Map<String, String> set =
                 Map.of("SAHKAR_COORDINATOR", "", "SAHKAR_DATA", folder.toString());
         assertThat(run(set, "models", "--config", settings.toString()).err())
@@ -236,8 +236,8 @@ class SahkarTest {
         Path settings = Files.writeString(folder.resolve("s"), "chat-template = ~/absent.jinja");
         String home = System.getProperty("user.home");
         assertThat(run("version", "--config", "~/absent.s").err()).contains(home + "/absent.s");
-        assertThat(Folders.atHome("~/x")).isEqualTo(home + "/x");
-        assertThat(Folders.atHome("~x/~")).isEqualTo("~x/~");
+        assertThat(XdgFolders.atHome("~/x")).isEqualTo(home + "/x");
+        assertThat(XdgFolders.atHome("~x/~")).isEqualTo("~x/~");
         assertThat(
                         runIsolated(
                                         "publish",

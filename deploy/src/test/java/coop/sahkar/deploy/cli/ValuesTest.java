@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.client.CoordinatorAddress;
 import coop.sahkar.deploy.e2e.NetworksHere;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -63,13 +63,13 @@ class ValuesTest {
         "[::1]:7300, [::1]:7300"
     })
     void coordinatorsAreFoundByWhatTheySayOfThemselves(String text, String shown) {
-        assertThat(PoolAddress.read(text)).hasToString(shown);
+        assertThat(CoordinatorAddressParser.read(text)).hasToString(shown);
     }
 
     @ParameterizedTest
     @ValueSource(strings = {"", "http://", "host:x", "http://host/page", "ftp://host:80", "a b"})
     void otherAddressesAreNoCoordinators(String text) {
-        assertThatThrownBy(() -> PoolAddress.read(text))
+        assertThatThrownBy(() -> CoordinatorAddressParser.read(text))
                 .isInstanceOf(IllegalArgumentException.class)
                 .hasMessageContaining("host:port");
     }
@@ -115,7 +115,7 @@ class ValuesTest {
     @SystemStage
     void whoPublishesListensWhereTheCoordinatorSeesIt() throws IOException {
         NetworksHere.orSkip("non-loopback addresses");
-        try (SmallInternet network = SmallInternet.create()) {
+        try (NamespaceNetwork network = NamespaceNetwork.create()) {
             assertPublisherChooses(network.here());
         }
     }
@@ -177,11 +177,11 @@ class ValuesTest {
     @Test
     void anOriginIsWrittenAsBrowsersNameIt() {
         List<String> notes = new ArrayList<>();
-        assertThat(CoordinatorRun.origin(" HTTPS://Example.org/ ", notes::add))
+        assertThat(CoordinatorRunner.origin(" HTTPS://Example.org/ ", notes::add))
                 .isEqualTo("https://example.org");
-        assertThat(CoordinatorRun.origin("*", notes::add)).isEqualTo("*");
+        assertThat(CoordinatorRunner.origin("*", notes::add)).isEqualTo("*");
         assertThat(notes).isEmpty();
-        assertThat(CoordinatorRun.origin("example.org", notes::add)).isEqualTo("example.org");
+        assertThat(CoordinatorRunner.origin("example.org", notes::add)).isEqualTo("example.org");
         assertThat(notes).singleElement().asString().contains("'example.org' is no origin such as");
     }
 }

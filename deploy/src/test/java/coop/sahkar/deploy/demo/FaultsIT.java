@@ -3,7 +3,7 @@ package coop.sahkar.deploy.demo;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
@@ -39,7 +39,7 @@ class FaultsIT {
     @Test
     @CampaignOnly
     void answersOutliveLinksThatAreCutOneWay() throws Exception {
-        Optional<String> obstacle = SmallInternet.obstacle();
+        Optional<String> obstacle = NamespaceNetwork.obstacle();
         assumeTrue(obstacle.isEmpty(), () -> "cuts of the network: " + obstacle.get());
 
         JsonNode report =

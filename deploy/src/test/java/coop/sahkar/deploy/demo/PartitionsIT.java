@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import coop.sahkar.deploy.bench.PartitionBench;
 import coop.sahkar.deploy.bench.PartitionReport;
 import coop.sahkar.deploy.e2e.NetworksHere;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.testing.CampaignOnly;
 import java.time.Duration;
 import java.util.List;
@@ -36,12 +36,12 @@ class PartitionsIT {
     /** A small campaign of {@code sahkar faults --coordinators 3 --partitions}. */
     @Test
     void whatCoordinatorsSaidCouldHaveBeenSaidByOneAndAStaleReadIsFound() throws Exception {
-        try (SmallInternet internet = SmallInternet.create();
+        try (NamespaceNetwork internet = NamespaceNetwork.create();
                 ClusterPool pool = ClusterPool.start(Distribution.launcher(), internet)) {
             pool.add("c2");
             pool.add("c3");
 
-            PartitionReport latest = run(pool, internet, PartitionBench.Reads.LATEST, 1);
+            PartitionReport latest = run(pool, internet, PartitionBench.ReadMode.LATEST, 1);
             assertThat(latest.judgement().linearizable())
                     .as("%s%n%s", latest.table(), steps)
                     .isTrue();
@@ -49,9 +49,9 @@ class PartitionsIT {
             assertThat(latest.calls().acknowledged()).isGreaterThan(CLIENTS);
             assertThat(latest.table()).contains(": linearizable");
 
-            PartitionReport local = run(pool, internet, PartitionBench.Reads.LOCAL, 1);
+            PartitionReport local = run(pool, internet, PartitionBench.ReadMode.LOCAL, 1);
             for (int more = 2; more <= MOST_CUTS && local.judgement().faults().isEmpty(); more++) {
-                local = run(pool, internet, PartitionBench.Reads.LOCAL, more);
+                local = run(pool, internet, PartitionBench.ReadMode.LOCAL, more);
             }
             assertThat(local.judgement().faults())
                     .as("a leader that is cut off tells the past: %s%n%s", local.table(), steps)
@@ -62,7 +62,7 @@ class PartitionsIT {
     }
 
     private PartitionReport run(
-            ClusterPool pool, SmallInternet internet, PartitionBench.Reads reads, int cuts)
+            ClusterPool pool, NamespaceNetwork internet, PartitionBench.ReadMode reads, int cuts)
             throws Exception {
         return new PartitionBench(pool, internet, CLIENTS, reads, new Random(cuts), steps::add)
                 .run(cuts, MOST);

@@ -1,6 +1,6 @@
 package coop.sahkar.deploy.docs;
 
-import coop.sahkar.governance.Access;
+import coop.sahkar.governance.AccessPolicy;
 import coop.sahkar.governance.Policy;
 import coop.sahkar.governance.PolicySettings;
 import coop.sahkar.governance.vote.VotingRules;
@@ -72,7 +72,7 @@ final class Product {
 
     /** The settings of the policy, with what they are in a new pool. */
     static Map<String, String> settings() {
-        return new PolicySettings(Policy.DEFAULT, Access.DEFAULT, VotingRules.DEFAULT).all();
+        return new PolicySettings(Policy.DEFAULT, AccessPolicy.DEFAULT, VotingRules.DEFAULT).all();
     }
 
     /** Names of classes, tests and messages. */

@@ -13,7 +13,7 @@ import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufLayout;
 import coop.sahkar.worker.gguf.GgufWriter;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -131,13 +131,15 @@ class ArchitecturesIT {
     void workersHoldTwoPartsOfAModelOfSixtyThousandTensors() throws Exception {
         Path many = scratch.resolve("many.gguf");
         try (GgufFile file = GgufFile.open(written(Architecture.GLM4MOE))) {
-            List<GgufLayout.Slot> slots = new ArrayList<>();
+            List<GgufLayout.TensorSpec> slots = new ArrayList<>();
             file.tensors()
                     .forEach(one ->
-                            slots.add(new GgufLayout.Slot(one.name(), one.type(), one.shape())));
+                            slots.add(
+                                    new GgufLayout.TensorSpec(
+                                            one.name(), one.type(), one.shape())));
             while (slots.size() < 60_000) {
                 slots.add(
-                        new GgufLayout.Slot(
+                        new GgufLayout.TensorSpec(
                                 "blk.6.ffn_down." + slots.size() + ".weight",
                                 TensorType.F32,
                                 List.of(4L, 2L)));
@@ -153,7 +155,8 @@ class ArchitecturesIT {
                                         .asByteBuffer());
                         return true;
                     };
-            GgufWriter.write(GgufLayout.of(file.metadata(), slots), weights, many, Progress.NONE);
+            GgufWriter.write(
+                    GgufLayout.of(file.metadata(), slots), weights, many, ProgressListener.NONE);
         }
         pool().awaitPresent(STAGES);
         pool().publish(many, STAGES);
@@ -177,7 +180,7 @@ class ArchitecturesIT {
         RandomModel small = RandomModel.small(architecture, TensorType.F16, 1);
         small.withBlocks(Math.max(small.blocks(), STAGES * architecture.grain()))
                 .withExperts(small.experts(), small.experts())
-                .write(file, Progress.NONE);
+                .write(file, ProgressListener.NONE);
         return file;
     }
 

@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.deploy.cli.Inside;
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.tls.Role;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
@@ -36,7 +36,7 @@ class EncryptedPoolIT {
 
     @TempDir private Path scratch = Path.of("");
     private final List<Process> processes = new ArrayList<>();
-    private SmallInternet network;
+    private NamespaceNetwork network;
     private String ca = "";
 
     /** One coordinator: where its data is, where it is reached. */
@@ -52,7 +52,7 @@ class EncryptedPoolIT {
     @BeforeEach
     void createNetwork() throws IOException {
         NetworksHere.orSkip("encrypted pools across several machines");
-        network = SmallInternet.create();
+        network = NamespaceNetwork.create();
     }
 
     @AfterEach

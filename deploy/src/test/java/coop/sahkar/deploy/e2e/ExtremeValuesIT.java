@@ -7,7 +7,7 @@ import coop.sahkar.coordinator.audit.ModelFaults;
 import coop.sahkar.deploy.demo.Distribution;
 import coop.sahkar.proto.HiddenCodec;
 import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.net.http.HttpResponse;
@@ -135,7 +135,7 @@ class ExtremeValuesIT extends WithPool {
     /** Publishes a random model with one tensor changed, and pauses the clock: no wait can end. */
     private void publishEdited(String tensor, Consumer<ByteBuffer> edit) throws Exception {
         Path intact = pool().scratch().resolve("intact.gguf");
-        RANDOM.write(intact, Progress.NONE);
+        RANDOM.write(intact, ProgressListener.NONE);
         Path edited = pool().scratch().resolve("edited-" + tensor + ".gguf");
         pool().publish(EditedModel.write(intact, edited, tensor, edit), STAGES);
         pool().awaitSpares();

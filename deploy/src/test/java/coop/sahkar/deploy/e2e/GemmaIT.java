@@ -8,7 +8,7 @@ import coop.sahkar.client.Completion;
 import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.deploy.judge.Verdict;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.testing.SystemStage;
 import java.io.IOException;
@@ -44,7 +44,7 @@ class GemmaIT {
     void greedyTextMatchesOneProcess() throws Exception {
         NetworksHere.orSkip("links between separate machines");
         Path file = fetchOrSkip();
-        try (SmallInternet internet = SmallInternet.create();
+        try (NamespaceNetwork internet = NamespaceNetwork.create();
                 TestPool pool = TestPool.start(scratch, internet.here());
                 WholeModel whole = new WholeModel(file, scratch)) {
             for (int i = 1; i <= STAGES; i++) {
@@ -74,7 +74,7 @@ class GemmaIT {
     }
 
     /** Starts a worker without the codec setting that other test pools use. */
-    private static void startWorker(TestPool pool, SmallInternet internet, String id)
+    private static void startWorker(TestPool pool, NamespaceNetwork internet, String id)
             throws IOException {
         internet.join(id);
         pool.startWorkerIn(

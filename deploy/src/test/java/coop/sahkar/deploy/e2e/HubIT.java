@@ -6,7 +6,7 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
@@ -59,7 +59,7 @@ class HubIT {
     @CampaignOnly
     void servesAModelThatNobodyHasRoomForThoughAllAreKilledWhileTheyFetchIt() throws Exception {
         Path file = Files.createDirectory(scratch.resolve("hub")).resolve("large-Q8_0.gguf");
-        model().write(file, Progress.NONE);
+        model().write(file, ProgressListener.NONE);
         long bytes = Files.size(file);
         String half = Long.toString(bytes / 2 - 1);
         try (LocalHub hub = new LocalHub(file, digest(file), bytes + bytes / 2);
@@ -94,7 +94,7 @@ class HubIT {
         Path file = Files.createDirectory(scratch.resolve("hub")).resolve("small-Q8_0.gguf");
         RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1)
                 .withVocabulary(LARGEST_VOCABULARY)
-                .write(file, Progress.NONE);
+                .write(file, ProgressListener.NONE);
         try (LocalHub hub = new LocalHub(file, digest(file), Long.MAX_VALUE);
                 TestPool pool = TestPool.start(scratch).withWorkers("1G", hub.environment())) {
             pool.startWorker("worker-1");

@@ -11,7 +11,7 @@ import coop.sahkar.proto.v1.ModelsGrpc;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.CampaignOnly;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.nio.file.Path;
@@ -126,7 +126,7 @@ class LoadIT {
 
     private void serveLargerModel(TensorType type) throws Exception {
         Path model = scratch.resolve("random-160m-" + type + ".gguf");
-        RandomModel.preset("160M", type, 1).write(model, Progress.NONE);
+        RandomModel.preset("160M", type, 1).write(model, ProgressListener.NONE);
         pool().publish(model, 3);
         InferenceRequest request = Questions.continued(pool().model(), 16);
         assertThat(pool().client().complete(request).usage().completionTokens()).isEqualTo(16);

@@ -6,14 +6,14 @@ import coop.sahkar.client.GenerationOptions;
 import coop.sahkar.client.InferenceClient;
 import coop.sahkar.client.InferenceRequest;
 import coop.sahkar.client.ModelInfo;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.v1.ClusterGrpc;
 import coop.sahkar.proto.v1.GroupRequest;
 import coop.sahkar.proto.v1.PoolGrpc;
 import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.testing.CampaignOnly;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
 import coop.sahkar.worker.store.Publisher;
@@ -78,7 +78,7 @@ class MisfortunesIT {
         NetworksHere.orSkip("misfortunes of an operator");
         Path model = RealModel.orSkip("misfortunes of an operator");
         int diskKilobytes = DISK_KILOBYTES + Math.toIntExact(3 * Files.size(model) / 1024);
-        try (SmallInternet internet = SmallInternet.create()) {
+        try (NamespaceNetwork internet = NamespaceNetwork.create()) {
             try {
                 for (String id : List.of("attic", "barn", "cellar")) {
                     machines.add(new PoolMachine(id, internet, scratch, diskKilobytes));
@@ -90,7 +90,7 @@ class MisfortunesIT {
         }
     }
 
-    private void live(SmallInternet internet, Path model) throws Exception {
+    private void live(NamespaceNetwork internet, Path model) throws Exception {
         List<String> gateways = new ArrayList<>();
         for (PoolMachine machine : machines) {
             machine.begin(gateways);
@@ -134,7 +134,7 @@ class MisfortunesIT {
         System.out.printf("the first answer came after %.1f s%n", diary.untilNextAnswer());
     }
 
-    private void misfortunes(Diary diary, SmallInternet internet, Path model) throws Exception {
+    private void misfortunes(Diary diary, NamespaceNetwork internet, Path model) throws Exception {
         System.out.printf("%d minutes of misfortunes of seed %d%n", MINUTES, SEED);
         Map<String, Blow> all = all(internet, model);
         long end = System.nanoTime() + TimeUnit.MINUTES.toNanos(MINUTES);
@@ -161,7 +161,7 @@ class MisfortunesIT {
         }
     }
 
-    private Map<String, Blow> all(SmallInternet internet, Path model) {
+    private Map<String, Blow> all(NamespaceNetwork internet, Path model) {
         Map<String, Blow> all = new LinkedHashMap<>();
         all.put(
                 "the power of all is cut",
@@ -210,13 +210,13 @@ class MisfortunesIT {
         return all;
     }
 
-    private Undo cutAnew(SmallInternet internet, Path model) throws InterruptedException {
+    private Undo cutAnew(NamespaceNetwork internet, Path model) throws InterruptedException {
         try {
             Publication again =
                     Publisher.publish(
                             model,
                             options(internet).withMinStages(chance.nextInt(4)),
-                            Progress.NONE);
+                            ProgressListener.NONE);
             return again::close;
         } catch (StoreException e) {
             System.out.println("it can't be published now: " + e.getMessage());
@@ -224,15 +224,16 @@ class MisfortunesIT {
         }
     }
 
-    private PublishOptions options(SmallInternet internet) {
+    private PublishOptions options(NamespaceNetwork internet) {
         return PublishOptions.local(
                         machines.stream().map(PoolMachine::gateway).toList(), TestDefaults.TIME)
                 .withBind(new InetSocketAddress(internet.here(), 0), internet.here());
     }
 
-    private String publish(SmallInternet internet, InferenceClient client, Path model)
+    private String publish(NamespaceNetwork internet, InferenceClient client, Path model)
             throws Exception {
-        try (Publication publication = Publisher.publish(model, options(internet), Progress.NONE)) {
+        try (Publication publication =
+                Publisher.publish(model, options(internet), ProgressListener.NONE)) {
             await("a served model")
                     .ignoreExceptions()
                     .until(() -> client.models().stream().anyMatch(ModelInfo::ready));

@@ -9,7 +9,7 @@ import coop.sahkar.client.ModelInfo;
 import coop.sahkar.testing.LlamaSources;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -56,7 +56,7 @@ class ModelOutputIT extends WithPool {
                         PublishOptions.local(List.of(pool().address()), TestDefaults.TIME)
                                 .withName(name(model).replace(".gguf", ""))
                                 .withMinStages(WORKERS);
-                published.add(Publisher.publish(model, options, Progress.NONE));
+                published.add(Publisher.publish(model, options, ProgressListener.NONE));
             }
             List<String> ids = published.stream().map(Publication::modelId).toList();
             await("the models to be ready").until(() -> readyModels().containsAll(ids));

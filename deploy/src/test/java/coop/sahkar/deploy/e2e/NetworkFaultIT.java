@@ -6,8 +6,8 @@ import static org.awaitility.Awaitility.await;
 import coop.sahkar.client.TextPiece;
 import coop.sahkar.client.TokenStream;
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.LongWay;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.LatencyProxy;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.v1.RepairStatus;
 import coop.sahkar.proto.v1.RepairsStatus;
@@ -86,7 +86,7 @@ class NetworkFaultIT {
 
     @Test
     void anAnswerOutlivesWhateverTheNetworkDoes() throws Exception {
-        try (SmallInternet internet = SmallInternet.create();
+        try (NamespaceNetwork internet = NamespaceNetwork.create();
                 TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.here())) {
             for (int i = 1; i <= 6; i++) {
                 internet.join("worker-" + i);
@@ -111,15 +111,15 @@ class NetworkFaultIT {
 
     @Test
     void aDelayIsNoFault() throws Exception {
-        List<LongWay> ways = new ArrayList<>();
-        try (SmallInternet internet = SmallInternet.create();
+        List<LatencyProxy> ways = new ArrayList<>();
+        try (NamespaceNetwork internet = NamespaceNetwork.create();
                 TestPool pool = TestPool.withDefaultTimeouts(scratch, internet.here())) {
             for (int i = 1; i <= 3; i++) {
                 String id = "worker-" + i;
                 internet.join(id);
                 int port = FIRST_PORT + i;
                 ways.add(
-                        LongWay.open(
+                        LatencyProxy.open(
                                 internet.here(),
                                 new InetSocketAddress(internet.address(id), port)));
                 start(pool, internet, id, port, "--advertise", internet.here());
@@ -145,7 +145,7 @@ class NetworkFaultIT {
             assertThat(slow.text()).isEqualTo(unbroken);
             assertThat(slow.perTripMillis()).isGreaterThanOrEqualTo(3 * DELAY_MILLIS);
         } finally {
-            for (LongWay way : ways) {
+            for (LatencyProxy way : ways) {
                 way.close();
             }
         }
@@ -157,7 +157,7 @@ class NetworkFaultIT {
     }
 
     /** All faults, one after the other, each with all six workers well. */
-    private record Battery(TestPool pool, SmallInternet internet, String unbroken) {
+    private record Battery(TestPool pool, NamespaceNetwork internet, String unbroken) {
         void cables() throws Exception {
             for (int victim : STAGES) {
                 assertThat(
@@ -309,12 +309,13 @@ class NetworkFaultIT {
         pool.awaitOnePartEach(6);
     }
 
-    private static void start(TestPool pool, SmallInternet internet, String id) throws Exception {
+    private static void start(TestPool pool, NamespaceNetwork internet, String id)
+            throws Exception {
         start(pool, internet, id, 0);
     }
 
     private static void start(
-            TestPool pool, SmallInternet internet, String id, int port, String... more)
+            TestPool pool, NamespaceNetwork internet, String id, int port, String... more)
             throws Exception {
         List<String> arguments = new ArrayList<>();
         arguments.addAll(List.of("--listen", internet.address(id) + ":" + port));

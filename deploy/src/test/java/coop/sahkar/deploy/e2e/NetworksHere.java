@@ -2,7 +2,7 @@ package coop.sahkar.deploy.e2e;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import java.util.Optional;
 
 /** For tests that make networks of their own. */
@@ -15,7 +15,7 @@ public final class NetworksHere {
      * @param what is not tested then
      */
     public static void orSkip(String what) {
-        Optional<String> obstacle = SmallInternet.obstacle();
+        Optional<String> obstacle = NamespaceNetwork.obstacle();
         assumeTrue(
                 obstacle.isEmpty(),
                 () ->

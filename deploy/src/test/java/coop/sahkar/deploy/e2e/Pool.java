@@ -17,7 +17,7 @@ import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.ShardReport;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
 import coop.sahkar.worker.store.Publisher;
@@ -75,7 +75,8 @@ abstract class Pool implements AutoCloseable {
                         .withMinStages(stages)
                         .withChatTemplate(template)
                         .withBind(new InetSocketAddress(host, 0), host);
-        try (Publication publication = Publisher.publish(published, options, Progress.NONE)) {
+        try (Publication publication =
+                Publisher.publish(published, options, ProgressListener.NONE)) {
             model = publication.modelId();
             awaitServed();
         }

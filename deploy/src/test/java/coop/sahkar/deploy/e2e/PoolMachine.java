@@ -1,7 +1,7 @@
 package coop.sahkar.deploy.e2e;
 
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.network.SmallInternet;
+import coop.sahkar.deploy.network.NamespaceNetwork;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -24,7 +24,7 @@ final class PoolMachine implements AutoCloseable {
     private static final Set<Integer> STAYS_ENDED = Set.of(0, 143, 2, 8);
 
     final String id;
-    private final SmallInternet internet;
+    private final NamespaceNetwork internet;
     private final Distribution sahkar;
     private final Path scratch;
     private final SmallDisk disk;
@@ -74,7 +74,7 @@ final class PoolMachine implements AutoCloseable {
         }
     }
 
-    PoolMachine(String id, SmallInternet internet, Path scratch, int diskKilobytes)
+    PoolMachine(String id, NamespaceNetwork internet, Path scratch, int diskKilobytes)
             throws Exception {
         this.id = id;
         this.internet = internet;

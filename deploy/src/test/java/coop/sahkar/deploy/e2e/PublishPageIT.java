@@ -9,7 +9,7 @@ import coop.sahkar.client.ModelInfo;
 import coop.sahkar.coordinator.accounts.HostKey;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
@@ -101,7 +101,7 @@ class PublishPageIT {
                         TensorType.Q8_0,
                         false,
                         seed)
-                .write(file, Progress.NONE);
+                .write(file, ProgressListener.NONE);
         return file;
     }
 }

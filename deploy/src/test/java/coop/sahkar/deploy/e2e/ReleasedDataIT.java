@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import coop.sahkar.client.InferenceClient;
-import coop.sahkar.coordinator.Backups;
+import coop.sahkar.coordinator.BackupStore;
 import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.gateway.Gateway;
@@ -202,10 +202,10 @@ class ReleasedDataIT {
                 });
     }
 
-    /** {@code KeptAddressesTest} reads the listen addresses. */
+    /** {@code SavedAddressesTest} reads the listen addresses. */
     @Test
     void format2HasAutomaticBackupsKnownCoordinatorsAndFeatureLevel12() throws IOException {
-        assertThat(new Backups(FORMAT_2.resolve("data/backups")).newest())
+        assertThat(new BackupStore(FORMAT_2.resolve("data/backups")).newest())
                 .contains(Instant.parse("2026-12-26T06:01:45Z"));
         PoolState automatic = readBackup(FORMAT_2, AUTOMATIC_BACKUP);
         assertThat(automatic.settings().all()).containsAllEntriesOf(FORMAT_2.policy());

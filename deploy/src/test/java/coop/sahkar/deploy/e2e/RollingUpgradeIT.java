@@ -17,7 +17,7 @@ import coop.sahkar.proto.v1.PoolStatusRequest;
 import coop.sahkar.proto.v1.WorkerStatus;
 import coop.sahkar.testing.SystemStage;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
 import coop.sahkar.worker.store.Publisher;
@@ -215,7 +215,7 @@ class RollingUpgradeIT {
         PublishOptions options =
                 PublishOptions.local(gateways(), TestDefaults.TIME).withMinStages(STAGES);
         try (Publication publication =
-                Publisher.publish(Distribution.bundledModel(), options, Progress.NONE)) {
+                Publisher.publish(Distribution.bundledModel(), options, ProgressListener.NONE)) {
             awaitWhole(client);
             return publication.modelId();
         }

@@ -2,12 +2,12 @@ package coop.sahkar.deploy.e2e;
 
 import coop.sahkar.client.Completion;
 import coop.sahkar.deploy.demo.Distribution;
-import coop.sahkar.deploy.judge.Choice;
-import coop.sahkar.deploy.judge.Judge;
+import coop.sahkar.deploy.judge.DivergenceJudge;
+import coop.sahkar.deploy.judge.TokenMargin;
 import coop.sahkar.deploy.judge.Verdict;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageException;
-import coop.sahkar.worker.engine.TokenChance;
+import coop.sahkar.worker.engine.TokenLogprob;
 import coop.sahkar.worker.head.ChatTemplate;
 import coop.sahkar.worker.head.ChatTurn;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -47,7 +47,7 @@ final class WholeModel implements AutoCloseable {
     /** None in a base model, which goes on with a text as it is. */
     private final @Nullable ChatTemplate template;
 
-    private final Rows rows;
+    private final BatchInput rows;
     private int position;
 
     WholeModel(Path file, Path scratch) throws StageException {
@@ -58,7 +58,7 @@ final class WholeModel implements AutoCloseable {
                 model.metadata("tokenizer.chat_template")
                         .map(source -> ChatTemplate.of(source, "", ""))
                         .orElse(null);
-        rows = new Rows(arena, CHUNK, model.width());
+        rows = new BatchInput(arena, CHUNK, model.width());
     }
 
     /** Whether it answers questions, or goes on with a text. */
@@ -87,7 +87,7 @@ final class WholeModel implements AutoCloseable {
         boolean ended = completion.finishReason() == Completion.FinishReason.STOP;
         return completion.text().equals(expected)
                 ? new Verdict.Same()
-                : Judge.judge(
+                : DivergenceJudge.judge(
                         expected, completion.text(), choices(question, completion.text(), ended));
     }
 
@@ -97,19 +97,19 @@ final class WholeModel implements AutoCloseable {
      *
      * @param ended whether the completion ended with an end-of-generation token
      */
-    List<Choice> choices(String question, String answer, boolean ended) throws StageException {
+    List<TokenMargin> choices(String question, String answer, boolean ended) throws StageException {
         byte[] text = answer.getBytes(StandardCharsets.UTF_8);
         Deque<List<Integer>> branches = new ArrayDeque<>();
-        List<Choice> likeliest = score(question, text, ended, List.of(), branches);
-        List<Choice> choices = likeliest;
+        List<TokenMargin> likeliest = score(question, text, ended, List.of(), branches);
+        List<TokenMargin> choices = likeliest;
         while (!plausible(choices) && !branches.isEmpty()) {
             choices = score(question, text, ended, branches.pop(), branches);
         }
         return plausible(choices) ? choices : likeliest;
     }
 
-    private static boolean plausible(List<Choice> choices) {
-        return choices.stream().allMatch(choice -> choice.lead() >= -Judge.NEARLY_EVEN);
+    private static boolean plausible(List<TokenMargin> choices) {
+        return choices.stream().allMatch(choice -> choice.lead() >= -DivergenceJudge.NEARLY_EVEN);
     }
 
     /**
@@ -117,14 +117,14 @@ final class WholeModel implements AutoCloseable {
      *
      * @param branches receives the prefixes that take another plausible token
      */
-    private List<Choice> score(
+    private List<TokenMargin> score(
             String question,
             byte[] text,
             boolean ended,
             List<Integer> prefix,
             Deque<List<Integer>> branches)
             throws StageException {
-        List<Choice> choices = new ArrayList<>();
+        List<TokenMargin> choices = new ArrayList<>();
         List<Integer> tokens = new ArrayList<>();
         MemorySegment logits = ask(question);
         for (int at = 0; at < text.length; ) {
@@ -136,7 +136,7 @@ final class WholeModel implements AutoCloseable {
                 for (int other = 0; other < vocabulary.size(); other++) {
                     if (other != token
                             && fits.test(other)
-                            && lead(logits, other) >= -Judge.NEARLY_EVEN) {
+                            && lead(logits, other) >= -DivergenceJudge.NEARLY_EVEN) {
                         List<Integer> branch = new ArrayList<>(tokens);
                         branch.add(other);
                         branches.push(branch);
@@ -144,12 +144,14 @@ final class WholeModel implements AutoCloseable {
                 }
             }
             tokens.add(token);
-            choices.add(new Choice(vocabulary.piece(token).length, lead(logits, token)));
+            choices.add(new TokenMargin(vocabulary.piece(token).length, lead(logits, token)));
             at += vocabulary.piece(token).length;
             logits = goOn(token);
         }
         if (ended) {
-            choices.add(new Choice(0, lead(logits, likeliest(logits, vocabulary::endsGeneration))));
+            choices.add(
+                    new TokenMargin(
+                            0, lead(logits, likeliest(logits, vocabulary::endsGeneration))));
         }
         return choices;
     }
@@ -166,7 +168,9 @@ final class WholeModel implements AutoCloseable {
         for (int i = 0; i < logprobs.length; i++) {
             int token = token(letters.charAt(i));
             logprobs[i] =
-                    TokenChance.of(logits, vocabulary.size(), token, 0).getFirst().logProbability();
+                    TokenLogprob.of(logits, vocabulary.size(), token, 0)
+                            .getFirst()
+                            .logProbability();
             logits = goOn(token);
         }
         return logprobs;

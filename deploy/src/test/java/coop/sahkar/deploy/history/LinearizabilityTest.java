@@ -2,10 +2,10 @@ package coop.sahkar.deploy.history;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.deploy.history.Action.Read;
-import coop.sahkar.deploy.history.Action.Swap;
-import coop.sahkar.deploy.history.Action.Write;
 import coop.sahkar.deploy.history.Linearizability.Verdict;
+import coop.sahkar.deploy.history.RegisterAction.Read;
+import coop.sahkar.deploy.history.RegisterAction.Swap;
+import coop.sahkar.deploy.history.RegisterAction.Write;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -19,7 +19,7 @@ class LinearizabilityTest {
     private static final long STEPS = 10_000_000;
     private static final long NEVER = Operation.NEVER;
 
-    private static Operation op(Action action, long called, long returned) {
+    private static Operation op(RegisterAction action, long called, long returned) {
         return new Operation("c", action, called, returned);
     }
 
@@ -116,7 +116,7 @@ class LinearizabilityTest {
         int written = 0;
         for (Moment moment : moments) {
             boolean answered = random.nextInt(20) != 0;
-            Action action = new Read(value);
+            RegisterAction action = new Read(value);
             int kind = random.nextInt(3);
             if (kind > 0) {
                 String next = Integer.toString(++written);
@@ -146,11 +146,11 @@ class LinearizabilityTest {
         List<Operation> stale = withAStaleRead(history);
         assertThat(Linearizability.check("0", stale, STEPS)).isEqualTo(Verdict.NO);
 
-        List<Operation> core = Culprit.smallest("0", stale, STEPS);
+        List<Operation> core = HistoryShrinker.smallest("0", stale, STEPS);
         assertThat(core).hasSizeLessThanOrEqualTo(12);
         assertThat(core).anyMatch(one -> one.by().equals("stale"));
         assertThat(Linearizability.check("0", core, STEPS)).isEqualTo(Verdict.NO);
-        assertThat(Culprit.shown(core)).contains("stale reads ");
+        assertThat(HistoryShrinker.shown(core)).contains("stale reads ");
     }
 
     /** Reads what was there before a write that was acknowledged before the call. */

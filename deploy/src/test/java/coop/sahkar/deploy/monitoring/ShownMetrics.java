@@ -10,14 +10,14 @@ import coop.sahkar.coordinator.Coordinator;
 import coop.sahkar.coordinator.CoordinatorOptions;
 import coop.sahkar.coordinator.gateway.Gateway;
 import coop.sahkar.coordinator.gateway.GatewayOptions;
-import coop.sahkar.coordinator.identity.Founding;
+import coop.sahkar.coordinator.identity.CaBootstrap;
 import coop.sahkar.proto.tls.PeerRule;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.agent.Machine;
 import coop.sahkar.worker.agent.WorkerListener;
 import coop.sahkar.worker.agent.WorkerNode;
 import coop.sahkar.worker.agent.WorkerOptions;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
 import coop.sahkar.worker.store.Publisher;
@@ -95,7 +95,7 @@ final class ShownMetrics {
 
     private static void ask(InferenceClient client, String address) throws Exception {
         PublishOptions options = PublishOptions.local(List.of(address), TestDefaults.TIME);
-        try (Publication publication = Publisher.publish(MODEL, options, Progress.NONE)) {
+        try (Publication publication = Publisher.publish(MODEL, options, ProgressListener.NONE)) {
             await().until(() -> client.models().stream().anyMatch(ModelInfo::ready));
             client.complete(InferenceRequest.ask(publication.modelId(), "What is a worker?"));
         }
@@ -103,7 +103,8 @@ final class ShownMetrics {
 
     /** A coordinator of a co-operative shows its certificate's last day, too. */
     private void encrypted(Path data) throws Exception {
-        Founding.found(data, "forest", "c2", List.of("127.0.0.1"), TestDefaults.TIME.unixMillis());
+        CaBootstrap.found(
+                data, "forest", "c2", List.of("127.0.0.1"), TestDefaults.TIME.unixMillis());
         try (Coordinator coordinator =
                         Coordinator.start(
                                 CoordinatorOptions.single("c2", data), TestDefaults.TIME);

@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.coordinator.liveness.WorkerPresence;
-import coop.sahkar.coordinator.liveness.WorkerPresence.Standing;
-import coop.sahkar.coordinator.placement.PoolSight;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.placement.PlacementSnapshot;
 import coop.sahkar.coordinator.state.AssignedShard;
 import coop.sahkar.coordinator.state.Command;
 import coop.sahkar.coordinator.state.Command.AdoptPlacement;
@@ -116,11 +116,11 @@ class SimulationTest {
     @Test
     @CampaignOnly
     void aPlannerThatSendsLeaversAwayAtOnceIsCaught() {
-        Supplier<Planning> hasty =
+        Supplier<PlacementStrategy> hasty =
                 () ->
-                        new Spoiled(Planning.production(), UnaryOperator.identity()) {
+                        new Spoiled(PlacementStrategy.production(), UnaryOperator.identity()) {
                             @Override
-                            public List<Command> decide(PoolSight sight) {
+                            public List<Command> decide(PlacementSnapshot sight) {
                                 return super.decide(sight).stream()
                                         .map(command -> withoutLeavers(command, sight))
                                         .toList();
@@ -135,16 +135,16 @@ class SimulationTest {
     }
 
     /** What a run says that fails; empty if it does not. */
-    private static String fault(long seed, Supplier<Planning> planning) {
+    private static String fault(long seed, Supplier<PlacementStrategy> planning) {
         try {
-            Simulation.run(Scenario.small(seed), _ -> {}, planning, Carrier.HONEST);
+            Simulation.run(Scenario.small(seed), _ -> {}, planning, MessageInterceptor.HONEST);
             return "";
         } catch (SimulationFailure failure) {
             return String.valueOf(failure.getMessage());
         }
     }
 
-    private static Command withoutLeavers(Command command, PoolSight sight) {
+    private static Command withoutLeavers(Command command, PlacementSnapshot sight) {
         if (!(command instanceof AdoptPlacement(Placement p))) {
             return command;
         }
@@ -152,7 +152,7 @@ class SimulationTest {
         staying.keySet()
                 .removeIf(worker -> {
                     WorkerPresence presence = sight.presence().get(worker);
-                    return presence != null && presence.standing() == Standing.LEAVING;
+                    return presence != null && presence.standing() == State.LEAVING;
                 });
         return new AdoptPlacement(new Placement(p.generation(), p.parent(), staying));
     }
@@ -166,16 +166,17 @@ class SimulationTest {
 
     @Test
     void aPlannerThatDoesNothingIsCaught() {
-        Supplier<Planning> idle =
+        Supplier<PlacementStrategy> idle =
                 () ->
-                        new Spoiled(Planning.production(), UnaryOperator.identity()) {
+                        new Spoiled(PlacementStrategy.production(), UnaryOperator.identity()) {
                             @Override
-                            public List<Command> decide(PoolSight sight) {
+                            public List<Command> decide(PlacementSnapshot sight) {
                                 return List.of();
                             }
                         };
-        assertThatThrownBy(
-                        () -> Simulation.run(Scenario.small(SEED), _ -> {}, idle, Carrier.HONEST))
+        assertThatThrownBy(() ->
+                        Simulation.run(
+                                Scenario.small(SEED), _ -> {}, idle, MessageInterceptor.HONEST))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("has a gap, there is memory for it");
     }
@@ -183,11 +184,11 @@ class SimulationTest {
     @Test
     @CampaignOnly
     void aPlannerThatDoesNotSeeWhatLiesOnDisksIsCaught() {
-        Supplier<Planning> blind =
+        Supplier<PlacementStrategy> blind =
                 () ->
-                        new Spoiled(Planning.production(), UnaryOperator.identity()) {
+                        new Spoiled(PlacementStrategy.production(), UnaryOperator.identity()) {
                             @Override
-                            public List<Command> decide(PoolSight sight) {
+                            public List<Command> decide(PlacementSnapshot sight) {
                                 return super.decide(withoutDisks(sight));
                             }
                         };
@@ -196,9 +197,9 @@ class SimulationTest {
                 .isTrue();
     }
 
-    private static boolean caught(long seed, Supplier<Planning> planner) {
+    private static boolean caught(long seed, Supplier<PlacementStrategy> planner) {
         try {
-            Simulation.run(Scenario.kept(seed), _ -> {}, planner, Carrier.HONEST);
+            Simulation.run(Scenario.kept(seed), _ -> {}, planner, MessageInterceptor.HONEST);
             return false;
         } catch (SimulationFailure e) {
             System.err.println("caught by seed " + seed);
@@ -207,7 +208,7 @@ class SimulationTest {
         }
     }
 
-    private static PoolSight withoutDisks(PoolSight sight) {
+    private static PlacementSnapshot withoutDisks(PlacementSnapshot sight) {
         SortedMap<String, WorkerPresence> presence = new TreeMap<>();
         sight.presence()
                 .forEach((id, seen) ->
@@ -225,18 +226,18 @@ class SimulationTest {
                                         seen.severalStages(),
                                         List.of(),
                                         0)));
-        return new PoolSight(
+        return new PlacementSnapshot(
                 sight.state(), presence, sight.unsourced(), sight.leads(), sight.nowMillis());
     }
 
     @Test
     void aPlannerThatNeverRestsIsCaught() {
-        Supplier<Planning> restless =
+        Supplier<PlacementStrategy> restless =
                 () -> {
-                    Planning planning = Planning.production();
+                    PlacementStrategy planning = PlacementStrategy.production();
                     return new Spoiled(planning, UnaryOperator.identity()) {
                         @Override
-                        public List<Command> decide(PoolSight sight) {
+                        public List<Command> decide(PlacementSnapshot sight) {
                             List<Command> proposals = super.decide(sight);
                             boolean adds = proposals.isEmpty() && sight.leads();
                             return adds ? List.of(sameAgain(sight)) : proposals;
@@ -245,14 +246,17 @@ class SimulationTest {
                 };
         assertThatThrownBy(() ->
                         Simulation.run(
-                                Scenario.small(STEADY_SEED), _ -> {}, restless, Carrier.HONEST))
+                                Scenario.small(STEADY_SEED),
+                                _ -> {},
+                                restless,
+                                MessageInterceptor.HONEST))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("the placement still changes");
     }
 
     @Test
     void aTokenThatIsAnotherOnItsWayIsCaught() {
-        Carrier liar =
+        MessageInterceptor liar =
                 message ->
                         message instanceof StageMessage.Tokens(List<Token> tokens)
                                 ? new StageMessage.Tokens(
@@ -270,17 +274,22 @@ class SimulationTest {
 
     @Test
     void anAnswerThatNeverComesAlthoughAllIsWellIsCaught() {
-        Carrier deaf = message -> message instanceof StageMessage.Tokens ? null : message;
+        MessageInterceptor deaf =
+                message -> message instanceof StageMessage.Tokens ? null : message;
         assertThatThrownBy(() -> carried(deaf))
                 .isInstanceOf(SimulationFailure.class)
                 .hasMessageContaining("the world has healed, and session");
     }
 
-    private static void carried(Carrier carrier) {
-        Simulation.run(Scenario.rough(SEVERAL_STAGES_SEED), _ -> {}, Planning::production, carrier);
+    private static void carried(MessageInterceptor carrier) {
+        Simulation.run(
+                Scenario.rough(SEVERAL_STAGES_SEED),
+                _ -> {},
+                PlacementStrategy::production,
+                carrier);
     }
 
-    private static AdoptPlacement sameAgain(PoolSight sight) {
+    private static AdoptPlacement sameAgain(PlacementSnapshot sight) {
         Placement now = sight.state().placement();
         return new AdoptPlacement(
                 new Placement(now.generation() + 1, now.generation(), now.assignments()));
@@ -290,8 +299,8 @@ class SimulationTest {
         Simulation.run(
                 Scenario.small(SEED),
                 _ -> {},
-                () -> new Spoiled(Planning.production(), how),
-                Carrier.HONEST);
+                () -> new Spoiled(PlacementStrategy.production(), how),
+                MessageInterceptor.HONEST);
     }
 
     /** From the second placement on, nobody holds the first model's first block. */
@@ -312,19 +321,21 @@ class SimulationTest {
     }
 
     /** The production planner with its plans changed once a first placement stands. */
-    private static class Spoiled implements Planning {
+    private static class Spoiled implements PlacementStrategy {
         private static final int SPOILED_FROM = 5;
 
-        private final Planning planning;
+        private final PlacementStrategy planning;
         private final UnaryOperator<SortedMap<String, List<AssignedShard>>> how;
 
-        Spoiled(Planning planning, UnaryOperator<SortedMap<String, List<AssignedShard>>> how) {
+        Spoiled(
+                PlacementStrategy planning,
+                UnaryOperator<SortedMap<String, List<AssignedShard>>> how) {
             this.planning = planning;
             this.how = how;
         }
 
         @Override
-        public List<Command> decide(PoolSight sight) {
+        public List<Command> decide(PlacementSnapshot sight) {
             return planning.decide(sight).stream().map(this::spoil).toList();
         }
 

@@ -2,8 +2,8 @@ package coop.sahkar.governance.ledger;
 
 /**
  * What one worker earned lately, so that it can be taken back when its work turns out to be wrong.
- * It fades as {@link Account#givenMicros} does: after a few half-lives it is the account's for
- * good.
+ * It fades as {@link CreditAccount#givenMicros} does: after a few half-lives it is the account's
+ * for good.
  *
  * @param account that it went to
  * @param recentMicros micro-credits, faded up to {@code fadedAtMillis}
@@ -18,7 +18,7 @@ public record Earnings(String account, long recentMicros, long fadedAtMillis, lo
      */
     public Earnings {
         if (recentMicros < 0
-                || recentMicros > Account.MAX_RECENT_MICROS
+                || recentMicros > CreditAccount.MAX_RECENT_MICROS
                 || fadedAtMillis < 0
                 || withheldMicros < 0) {
             throw new IllegalArgumentException("a worker's earnings are out of range");
@@ -27,7 +27,8 @@ public record Earnings(String account, long recentMicros, long fadedAtMillis, lo
 
     /** What is left of them. */
     long recent(long nowMillis, LedgerPolicy policy) {
-        return Fading.fade(recentMicros, fadedAtMillis, nowMillis, policy.halfLifeMillis());
+        return ExponentialDecay.fade(
+                recentMicros, fadedAtMillis, nowMillis, policy.halfLifeMillis());
     }
 
     /** Whether there is nothing to take or to give back. */
@@ -40,8 +41,8 @@ public record Earnings(String account, long recentMicros, long fadedAtMillis, lo
         long before = to.equals(account) ? recent(nowMillis, policy) : 0;
         long all =
                 Math.min(
-                        Account.MAX_RECENT_MICROS,
-                        before + Math.min(micros, Account.MAX_RECENT_MICROS));
+                        CreditAccount.MAX_RECENT_MICROS,
+                        before + Math.min(micros, CreditAccount.MAX_RECENT_MICROS));
         return new Earnings(to, all, nowMillis, withheldMicros);
     }
 }

@@ -22,8 +22,8 @@ import java.util.function.UnaryOperator;
  */
 public record Ledger(
         long atMillis,
-        SortedMap<String, Account> accounts,
-        SortedMap<String, Counted> counted,
+        SortedMap<String, CreditAccount> accounts,
+        SortedMap<String, BatchId> counted,
         List<Posting> kept,
         SortedMap<String, Earnings> earnings) {
     /** Books without entries. */
@@ -51,7 +51,7 @@ public record Ledger(
      * @param run which start of the coordinator it came from
      * @param sequence its number
      */
-    public record Counted(long run, long sequence) {}
+    public record BatchId(long run, long sequence) {}
 
     /** What became of a batch. */
     public sealed interface Result {
@@ -59,13 +59,13 @@ public record Ledger(
         record Posted(Ledger next) implements Result {}
 
         /** It was posted before; nothing changes. */
-        record Known() implements Result {}
+        record Duplicate() implements Result {}
 
         /** Another batch has taken its number; under a higher one it can be posted. */
-        record OutOfTurn(long lastSequence) implements Result {}
+        record StaleSequence(long lastSequence) implements Result {}
 
         /** It contradicts itself or a bound, and why. */
-        record Wrong(String sentence) implements Result {}
+        record Invalid(String sentence) implements Result {}
     }
 
     public Ledger {
@@ -77,18 +77,18 @@ public record Ledger(
 
     /** The number of the last batch that was counted of a coordinator; 0 if none was. */
     public long lastSequence(String coordinator) {
-        Counted last = counted.get(coordinator);
+        BatchId last = counted.get(coordinator);
         return last == null ? 0 : last.sequence();
     }
 
     /** An account; one without entries if there is none of this name. */
-    public Account account(String name) {
-        return accounts.getOrDefault(name, Account.NEW);
+    public CreditAccount account(String name) {
+        return accounts.getOrDefault(name, CreditAccount.NEW);
     }
 
     /** The balances of all accounts together. */
     public long sumMicros() {
-        return accounts.values().stream().mapToLong(Account::balanceMicros).sum();
+        return accounts.values().stream().mapToLong(CreditAccount::balanceMicros).sum();
     }
 
     /** Turns of an account when requests wait; those for whom the commons pays have the fewest. */
@@ -104,19 +104,19 @@ public record Ledger(
      * @param accountOf where the credits of a worker go, by its id
      */
     public Result post(UsageBatch batch, UnaryOperator<String> accountOf, LedgerPolicy policy) {
-        Counted last = counted.get(batch.coordinator());
+        BatchId last = counted.get(batch.coordinator());
         if (last != null && batch.sequence() <= last.sequence()) {
-            return last.equals(new Counted(batch.run(), batch.sequence()))
-                    ? new Result.Known()
-                    : new Result.OutOfTurn(last.sequence());
+            return last.equals(new BatchId(batch.run(), batch.sequence()))
+                    ? new Result.Duplicate()
+                    : new Result.StaleSequence(last.sequence());
         }
         try {
             String wrong = wrong(batch);
             return wrong.isEmpty()
                     ? new Result.Posted(posted(batch, accountOf, policy))
-                    : new Result.Wrong(wrong);
+                    : new Result.Invalid(wrong);
         } catch (ArithmeticException | IllegalArgumentException e) {
-            return new Result.Wrong("a sum of the ledger would leave its range");
+            return new Result.Invalid("a sum of the ledger would leave its range");
         }
     }
 
@@ -163,7 +163,7 @@ public record Ledger(
         if (micros == 0) {
             return this;
         }
-        SortedMap<String, Account> next = new TreeMap<>(accounts);
+        SortedMap<String, CreditAccount> next = new TreeMap<>(accounts);
         next.put(from, account(from).without(micros, atMillis, policy));
         next.put(to, account(to).after(micros, 0, atMillis, policy));
         SortedMap<String, Earnings> others = new TreeMap<>(earnings);
@@ -202,8 +202,8 @@ public record Ledger(
     private Ledger posted(UsageBatch batch, UnaryOperator<String> accountOf, LedgerPolicy policy) {
         SortedMap<String, Long> spent = new TreeMap<>();
         SortedMap<String, Long> earned = new TreeMap<>();
-        SortedMap<String, Account> next = new TreeMap<>(accounts);
-        next.putIfAbsent(AccountName.COMMONS, Account.NEW);
+        SortedMap<String, CreditAccount> next = new TreeMap<>(accounts);
+        next.putIfAbsent(AccountName.COMMONS, CreditAccount.NEW);
         batch.payers().forEach((name, work) -> add(spent, open(next, name), work.micros(policy)));
         long now = later(batch.atMillis(), policy);
         SortedMap<String, Earnings> lately = new TreeMap<>(earnings);
@@ -222,8 +222,8 @@ public record Ledger(
             long minus = spent.getOrDefault(name, 0L);
             return plus == 0 && minus == 0 ? account : account.after(plus, minus, now, policy);
         });
-        SortedMap<String, Counted> last = new TreeMap<>(counted);
-        last.put(batch.coordinator(), new Counted(batch.run(), batch.sequence()));
+        SortedMap<String, BatchId> last = new TreeMap<>(counted);
+        last.put(batch.coordinator(), new BatchId(batch.run(), batch.sequence()));
         Posting posting = new Posting(batch.coordinator(), batch.sequence(), now, spent, earned);
         return new Ledger(now, next, last, keeping(posting), lately);
     }
@@ -245,11 +245,11 @@ public record Ledger(
     }
 
     /** Makes room for an account; where there is none, the commons stands in for it. */
-    private static String open(SortedMap<String, Account> accounts, String name) {
+    private static String open(SortedMap<String, CreditAccount> accounts, String name) {
         if (!accounts.containsKey(name) && accounts.size() >= MAX_ACCOUNTS) {
             return AccountName.COMMONS;
         }
-        accounts.putIfAbsent(name, Account.NEW);
+        accounts.putIfAbsent(name, CreditAccount.NEW);
         return name;
     }
 

@@ -47,7 +47,7 @@ public record LedgerPolicy(
         within("half_life_millis", halfLifeMillis, 60_000, MAX_HALF_LIFE_MILLIS);
         within("floor_weight", floorWeight, 1, MAX_WEIGHT);
         within("most_weight", mostWeight, floorWeight, MAX_WEIGHT);
-        within("steady_micros", steadyMicros, 1, Account.MAX_RECENT_MICROS);
+        within("steady_micros", steadyMicros, 1, CreditAccount.MAX_RECENT_MICROS);
     }
 
     private static void within(String name, long value, long least, long most) {

@@ -30,15 +30,15 @@ class FairShareTest {
 
     @Test
     void nobodyFallsBelowTheFloorOrRisesAboveTheMost() {
-        Account giver = new Account(0, 0, Account.MAX_RECENT_MICROS, 0, NOW);
-        Account user = new Account(0, 0, 0, Account.MAX_RECENT_MICROS, NOW);
+        CreditAccount giver = new CreditAccount(0, 0, CreditAccount.MAX_RECENT_MICROS, 0, NOW);
+        CreditAccount user = new CreditAccount(0, 0, 0, CreditAccount.MAX_RECENT_MICROS, NOW);
         assertThat(giver.weight(NOW, POLICY)).isBetween(120, POLICY.mostWeight());
         assertThat(user.weight(NOW, POLICY)).isEqualTo(POLICY.floorWeight());
     }
 
     @Test
     void whatWasGivenFadesByHalvesAndInTheEndCountsNothing() {
-        Account giver = account(100, 0);
+        CreditAccount giver = account(100, 0);
         int last = giver.weight(NOW, POLICY);
         for (int half = 1; half < 40; half++) {
             int weight = giver.weight(NOW + half * HALF_LIFE, POLICY);
@@ -46,9 +46,11 @@ class FairShareTest {
             last = weight;
         }
         assertThat(last).isEqualTo(POLICY.floorWeight());
-        assertThat(Fading.fade(1_000_000, NOW, NOW + HALF_LIFE, HALF_LIFE))
+        assertThat(ExponentialDecay.fade(1_000_000, NOW, NOW + HALF_LIFE, HALF_LIFE))
                 .isBetween(499_000L, 501_000L);
-        assertThat(Fading.fade(Account.MAX_RECENT_MICROS, 0, Long.MAX_VALUE / 2, HALF_LIFE))
+        assertThat(
+                        ExponentialDecay.fade(
+                                CreditAccount.MAX_RECENT_MICROS, 0, Long.MAX_VALUE / 2, HALF_LIFE))
                 .isZero();
     }
 
@@ -57,16 +59,18 @@ class FairShareTest {
         long often = 123_456_789;
         for (int i = 0; i < 100; i++) {
             often =
-                    Fading.fade(
+                    ExponentialDecay.fade(
                             often, NOW + i * 7919L * 1000, NOW + (i + 1) * 7919L * 1000, HALF_LIFE);
         }
         assertThat(often)
-                .isEqualTo(Fading.fade(123_456_789, NOW, NOW + 100 * 7919L * 1000, HALF_LIFE));
+                .isEqualTo(
+                        ExponentialDecay.fade(
+                                123_456_789, NOW, NOW + 100 * 7919L * 1000, HALF_LIFE));
     }
 
     @Test
     void creditsThatWereNotWorkedForBuyNoTurns() {
-        Account rich = new Account(1_000_000 * CREDIT, 0, 0, 0, NOW);
+        CreditAccount rich = new CreditAccount(1_000_000 * CREDIT, 0, 0, 0, NOW);
         assertThat(rich.weight(NOW, POLICY)).isEqualTo(POLICY.floorWeight());
     }
 
@@ -89,7 +93,7 @@ class FairShareTest {
         return ((Ledger.Result.Posted) result).next();
     }
 
-    private static Account account(long given, long used) {
-        return new Account(0, 0, given * CREDIT, used * CREDIT, NOW);
+    private static CreditAccount account(long given, long used) {
+        return new CreditAccount(0, 0, given * CREDIT, used * CREDIT, NOW);
     }
 }

@@ -113,18 +113,19 @@ class LedgerTest {
     void aBatchThatComesAgainCountsOnce() {
         UsageBatch batch = simple("c1", 7, 1, 10);
         Ledger once = posted(Ledger.EMPTY, batch);
-        assertThat(once.post(batch, this::own, POLICY)).isEqualTo(new Result.Known());
+        assertThat(once.post(batch, this::own, POLICY)).isEqualTo(new Result.Duplicate());
         UsageBatch second = simple("c1", 7, 2, 10);
         Ledger twice = posted(once, second);
-        assertThat(twice.post(second, this::own, POLICY)).isEqualTo(new Result.Known());
-        assertThat(twice.post(batch, this::own, POLICY)).isEqualTo(new Result.OutOfTurn(2));
+        assertThat(twice.post(second, this::own, POLICY)).isEqualTo(new Result.Duplicate());
+        assertThat(twice.post(batch, this::own, POLICY)).isEqualTo(new Result.StaleSequence(2));
     }
 
     @Test
     void whatAnEarlierStartLeftBehindTakesNobodysPlaceUnnoticed() {
         Ledger ledger = posted(Ledger.EMPTY, simple("c1", 7, 1, 10));
         UsageBatch ofNextStart = simple("c1", 8, 1, 99);
-        assertThat(ledger.post(ofNextStart, this::own, POLICY)).isEqualTo(new Result.OutOfTurn(1));
+        assertThat(ledger.post(ofNextStart, this::own, POLICY))
+                .isEqualTo(new Result.StaleSequence(1));
         Ledger after = posted(ledger, ofNextStart.numbered(2));
         assertThat(after.account("alice").spentMicros()).isEqualTo(109 * 10);
     }
@@ -210,10 +211,11 @@ class LedgerTest {
             switch (ledger.post(batch, id -> "owner" + id.length() % 3, POLICY)) {
                 case Result.Posted(Ledger next) -> {
                     posted++;
-                    assertThat(next.post(batch, this::own, POLICY)).isEqualTo(new Result.Known());
+                    assertThat(next.post(batch, this::own, POLICY))
+                            .isEqualTo(new Result.Duplicate());
                     ledger = next;
                 }
-                case Result.Known(), Result.OutOfTurn(var _), Result.Wrong(var _) -> {}
+                case Result.Duplicate(), Result.StaleSequence(var _), Result.Invalid(var _) -> {}
             }
             String worker = "w".repeat(1 + random.nextInt(5));
             ledger =
@@ -263,7 +265,7 @@ class LedgerTest {
         } else {
             assertThat(result)
                     .isInstanceOfSatisfying(
-                            Result.Wrong.class, w -> assertThat(w.sentence()).contains(sentence));
+                            Result.Invalid.class, w -> assertThat(w.sentence()).contains(sentence));
         }
     }
 

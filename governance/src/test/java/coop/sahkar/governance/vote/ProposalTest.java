@@ -83,13 +83,13 @@ class ProposalTest {
 
     @Test
     void onlyTheNewestDecisionsAreKeptAndAllThatIsOpen() {
-        Assembly assembly = Assembly.EMPTY;
-        for (int i = 0; i < Assembly.MOST_DECIDED + 5; i++) {
+        ProposalRegistry assembly = ProposalRegistry.EMPTY;
+        for (int i = 0; i < ProposalRegistry.MOST_DECIDED + 5; i++) {
             Proposal open = proposal("p%04d".formatted(i), HALF, i);
             assembly = assembly.with(i == 1 ? open : open.decided(result()));
         }
         assertThat(assembly.proposals())
-                .hasSize(Assembly.MOST_DECIDED + 1)
+                .hasSize(ProposalRegistry.MOST_DECIDED + 1)
                 .containsKeys("p0001", "p0204")
                 .doesNotContainKeys("p0000", "p0004");
         assertThat(assembly.open()).extracting(Proposal::id).containsExactly("p0001");

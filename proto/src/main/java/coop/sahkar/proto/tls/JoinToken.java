@@ -40,7 +40,8 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
     public static JoinToken of(
             List<String> coordinators, X509Certificate authority, byte[] secret, Role role) {
         try {
-            return new JoinToken(coordinators, PinnedTrust.fingerprint(authority), secret, role);
+            return new JoinToken(
+                    coordinators, PinnedTrustManager.fingerprint(authority), secret, role);
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("a certificate without bytes", e);
         }
@@ -82,7 +83,7 @@ public record JoinToken(List<String> coordinators, byte[] fingerprint, byte[] se
     /** Whether it is for the co-operative with this certificate. */
     public boolean isFor(X509Certificate authority) {
         try {
-            return MessageDigest.isEqual(fingerprint, PinnedTrust.fingerprint(authority));
+            return MessageDigest.isEqual(fingerprint, PinnedTrustManager.fingerprint(authority));
         } catch (GeneralSecurityException e) {
             return false;
         }

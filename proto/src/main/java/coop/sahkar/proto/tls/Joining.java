@@ -105,7 +105,8 @@ public final class Joining {
         try {
             return GrpcSslContexts.configure(
                             SslContextBuilder.forClient()
-                                    .trustManager(new PinnedTrust(token.fingerprint(), unixMillis))
+                                    .trustManager(
+                                            new PinnedTrustManager(token.fingerprint(), unixMillis))
                                     .protocols(NodeTls.PROTOCOL),
                             SslProvider.JDK)
                     .build();

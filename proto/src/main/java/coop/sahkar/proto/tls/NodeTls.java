@@ -29,7 +29,7 @@ public final class NodeTls {
 
     private final LongSupplier unixMillis;
     private final Revocations revocations = new Revocations();
-    private final CurrentKey key;
+    private final RotatingKeyManager key;
     private volatile Credentials credentials;
 
     /**
@@ -38,7 +38,7 @@ public final class NodeTls {
     public NodeTls(Credentials credentials, LongSupplier unixMillis) {
         this.credentials = credentials;
         this.unixMillis = unixMillis;
-        this.key = new CurrentKey(this::credentials);
+        this.key = new RotatingKeyManager(this::credentials);
     }
 
     /** What is shown at present. */
@@ -68,7 +68,7 @@ public final class NodeTls {
 
     /** Lets nobody in but whom the rule allows. */
     public X509ExtendedTrustManager trust(PeerRule rule) {
-        return new PeerTrust(credentials.authority(), rule, revocations.test(), unixMillis);
+        return new PeerTrustManager(credentials.authority(), rule, revocations.test(), unixMillis);
     }
 
     /** For dialling somebody by gRPC, or by anything else in Netty. */

@@ -57,7 +57,7 @@ public final class Transport {
             return GrpcSslContexts.configure(
                             SslContextBuilder.forClient()
                                     .trustManager(
-                                            new PeerTrust(
+                                            new PeerTrustManager(
                                                     authority,
                                                     rule,
                                                     serial -> false,

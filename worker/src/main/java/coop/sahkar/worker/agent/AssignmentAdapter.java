@@ -20,7 +20,7 @@ final class AssignmentAdapter {
      *
      * @throws IllegalArgumentException in a sentence, if it breaks the protocol
      */
-    static Desired read(Assignment wire) {
+    static DesiredState read(Assignment wire) {
         if (wire.getShardsCount() > Limits.MAX_ASSIGNED_SHARDS) {
             throw new IllegalArgumentException(
                     "an assignment of %d shards; at most %d are taken"
@@ -37,7 +37,7 @@ final class AssignmentAdapter {
             ShardKey key = new ShardKey(shard.getModelId(), Wire.fromWire(shard.getSpan()));
             shards.add(new DesiredShard(key, cells, sources(shard.getSourcesList()), draft(shard)));
         }
-        return new Desired(wire.getGeneration(), shards);
+        return new DesiredState(wire.getGeneration(), shards);
     }
 
     /**

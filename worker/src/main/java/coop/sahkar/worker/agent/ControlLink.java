@@ -53,7 +53,7 @@ final class ControlLink {
     private final Supplier<WorkerReport.Builder> reports;
     private final ControlEvents events;
     private final ScheduledExecutorService thread;
-    private final ControlPace pace;
+    private final ReconnectPolicy pace;
     private final RandomGenerator random;
     private final ManagedChannel channel;
 
@@ -80,7 +80,7 @@ final class ControlLink {
             Supplier<WorkerReport.Builder> reports,
             ControlEvents events,
             ScheduledExecutorService thread,
-            ControlPace pace,
+            ReconnectPolicy pace,
             RandomGenerator random,
             Transport transport,
             Time time) {

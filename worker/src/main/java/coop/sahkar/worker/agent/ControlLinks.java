@@ -41,7 +41,7 @@ final class ControlLinks implements AutoCloseable {
     private final WorkerHello hello;
     private final Supplier<WorkerReport.Builder> reports;
     private final ControlEvents events;
-    private final ControlPace pace;
+    private final ReconnectPolicy pace;
     private final RandomGenerator random;
     private final Transport transport;
     private final ScheduledExecutorService thread;
@@ -57,7 +57,7 @@ final class ControlLinks implements AutoCloseable {
             WorkerHello hello,
             Supplier<WorkerReport.Builder> reports,
             ControlEvents events,
-            ControlPace pace,
+            ReconnectPolicy pace,
             RandomGenerator random,
             Transport transport,
             Time time) {
@@ -121,7 +121,7 @@ final class ControlLinks implements AutoCloseable {
                         coordinator,
                         hello,
                         reports,
-                        new Heard(),
+                        new LinkListener(),
                         thread,
                         pace,
                         random,
@@ -171,7 +171,7 @@ final class ControlLinks implements AutoCloseable {
         }
     }
 
-    private final class Heard implements ControlEvents {
+    private final class LinkListener implements ControlEvents {
         @Override
         public void welcomed(String coordinator, Welcome welcome) {
             events.known(coordinator, welcome.getRelayToken());

@@ -64,7 +64,7 @@ final class DraftHost {
     }
 
     /** Begins and ends what is to be now. */
-    void look(Desired desired, Collection<HostedShard> hosted) {
+    void look(DesiredState desired, Collection<HostedShard> hosted) {
         long shardBytes = shardBytes(hosted);
         for (HostedDraft draft : List.copyOf(drafts.values())) {
             if (!wanted(draft, desired, hosted)) {
@@ -126,7 +126,8 @@ final class DraftHost {
                 .anyMatch(draft -> draft.failed && now >= draft.retryAtMillis);
     }
 
-    private boolean wanted(HostedDraft draft, Desired desired, Collection<HostedShard> hosted) {
+    private boolean wanted(
+            HostedDraft draft, DesiredState desired, Collection<HostedShard> hosted) {
         boolean again = draft.failed && time.monotonicMillis() >= draft.retryAtMillis;
         return !again
                 && hosted.contains(draft.shard)

@@ -1,8 +1,8 @@
 package coop.sahkar.worker.agent;
 
 import coop.sahkar.worker.engine.Links;
-import coop.sahkar.worker.engine.LogRoom;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.engine.LogStorage;
+import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.ring.SessionDirectory;
 import coop.sahkar.worker.store.ShardKey;
 
@@ -20,14 +20,14 @@ import coop.sahkar.worker.store.ShardKey;
 record HostPorts(
         StageLoader loader,
         Links links,
-        LogRoom logs,
+        LogStorage logs,
         SessionDirectory directory,
-        Heads heads,
-        Rerouting rerouting,
+        HeadRegistry heads,
+        RouteProvider rerouting,
         Runnable changed) {
 
     /** Where heads are entered so that generations can be run from them. */
-    interface Heads {
+    interface HeadRegistry {
         void register(HostedHead head);
 
         void unregister(ShardKey key);

@@ -14,7 +14,7 @@ final class HostedDraft {
     final Cancellation cancellation = new Cancellation();
 
     /** Filled by the draft model's thread, when it has loaded it. */
-    final Weights loaded = new Weights();
+    final LoadedWeights loaded = new LoadedWeights();
 
     ShardFetcher.@Nullable FetchedDraft fetched;
 

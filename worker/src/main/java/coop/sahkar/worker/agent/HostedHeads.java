@@ -16,31 +16,31 @@ import java.util.concurrent.ConcurrentMap;
  * The heads that generations can be run from. Two of one model may stand here for a while, when a
  * placement cuts it anew: the ticket says which is meant. Safe for use by many threads.
  */
-final class HostedHeads implements HeadHost, HostPorts.Heads {
-    private record Place(String modelId, Span span) {
-        static Place of(ShardKey key) {
-            return new Place(key.modelId(), key.span());
+final class HostedHeads implements HeadHost, HostPorts.HeadRegistry {
+    private record HeadKey(String modelId, Span span) {
+        static HeadKey of(ShardKey key) {
+            return new HeadKey(key.modelId(), key.span());
         }
     }
 
-    private final ConcurrentMap<Place, HostedHead> heads = new ConcurrentHashMap<>();
+    private final ConcurrentMap<HeadKey, HostedHead> heads = new ConcurrentHashMap<>();
 
     @Override
     public void register(HostedHead head) {
-        heads.put(Place.of(head.key()), head);
+        heads.put(HeadKey.of(head.key()), head);
     }
 
     @Override
     public void unregister(ShardKey key) {
-        heads.remove(Place.of(key));
+        heads.remove(HeadKey.of(key));
     }
 
     @Override
     public Optional<HeadModel> find(String modelId, Span span) {
-        return Optional.ofNullable(heads.get(new Place(modelId, span))).map(Desk::new);
+        return Optional.ofNullable(heads.get(new HeadKey(modelId, span))).map(HeadAdapter::new);
     }
 
-    private record Desk(HostedHead head) implements HeadModel {
+    private record HeadAdapter(HostedHead head) implements HeadModel {
         @Override
         public Vocabulary vocabulary() {
             return head.vocabulary();

@@ -16,7 +16,7 @@ final class HostedShard {
     final Cancellation cancellation = new Cancellation();
 
     /** Filled by the engine's thread, when it has loaded the shard. */
-    final Weights loaded = new Weights();
+    final LoadedWeights loaded = new LoadedWeights();
 
     /** Guesses for this head; null if nothing does. */
     final AtomicReference<@Nullable DraftModel> draft = new AtomicReference<>();

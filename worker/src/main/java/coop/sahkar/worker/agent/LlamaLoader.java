@@ -2,9 +2,9 @@ package coop.sahkar.worker.agent;
 
 import coop.sahkar.proto.Span;
 import coop.sahkar.worker.engine.LoadedStage;
-import coop.sahkar.worker.engine.Rehearsal;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.engine.StageLostException;
+import coop.sahkar.worker.engine.StageWarmup;
 import coop.sahkar.worker.llama.LlamaLibrary;
 import coop.sahkar.worker.llama.LlamaModel;
 import coop.sahkar.worker.llama.LlamaStage;
@@ -17,9 +17,9 @@ import java.util.List;
 /** Loads shards with llama.cpp. */
 final class LlamaLoader implements StageLoader {
     private final LlamaLibrary library;
-    private final Cards cards;
+    private final GpuAllocator cards;
 
-    LlamaLoader(LlamaLibrary library, Cards cards) {
+    LlamaLoader(LlamaLibrary library, GpuAllocator cards) {
         this.library = library;
         this.cards = cards;
     }
@@ -35,7 +35,7 @@ final class LlamaLoader implements StageLoader {
     @Override
     public Loaded load(Path file, Span span, int blockCount, StageOptions options)
             throws StageException {
-        Cards.Place place = cards.place(file, span, blockCount, options);
+        GpuAllocator.Allocation place = cards.place(file, span, blockCount, options);
         if (place.layers() > 0) {
             cards.begin();
             try {
@@ -51,7 +51,11 @@ final class LlamaLoader implements StageLoader {
     }
 
     private Loaded load(
-            Path file, Span span, int blockCount, StageOptions options, Cards.Place place)
+            Path file,
+            Span span,
+            int blockCount,
+            StageOptions options,
+            GpuAllocator.Allocation place)
             throws StageException {
         Deque<Runnable> undo = new ArrayDeque<>(List.of(() -> cards.left(place)));
         try {
@@ -61,7 +65,7 @@ final class LlamaLoader implements StageLoader {
             undo.push(opened::close);
             boolean tokens = span.isHead() || span.isTail(blockCount);
             LoadedStage stage = new LoadedStage(opened, tokens ? model.vocabulary() : null);
-            Rehearsal.of(stage);
+            StageWarmup.of(stage);
             undo.clear();
             return new Model(model, stage, () -> cards.left(place));
         } finally {

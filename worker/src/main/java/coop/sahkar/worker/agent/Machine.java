@@ -35,7 +35,7 @@ public record Machine(long memoryBytes, long availableBytes, int cores) {
 
     /** Whether there may be graphics cards, whose memory is not counted here. */
     public static boolean mayHaveCards() {
-        return Cards.signs();
+        return GpuAllocator.signs();
     }
 
     /** What a donor lends who says nothing about it. */

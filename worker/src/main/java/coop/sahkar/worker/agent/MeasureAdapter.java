@@ -5,7 +5,7 @@ import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.PeerEndpoint;
 import coop.sahkar.proto.v1.PeerLatencies;
 import coop.sahkar.proto.v1.PeerLatency;
-import coop.sahkar.worker.peers.PeerAddress;
+import coop.sahkar.worker.peers.PingTarget;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SortedMap;
@@ -15,15 +15,15 @@ final class MeasureAdapter {
     private MeasureAdapter() {}
 
     /** The peers to measure; those beyond a bound are left out. */
-    static List<PeerAddress> read(MeasurePeers wire) {
-        List<PeerAddress> peers = new ArrayList<>();
+    static List<PingTarget> read(MeasurePeers wire) {
+        List<PingTarget> peers = new ArrayList<>();
         for (PeerEndpoint peer : wire.getPeersList()) {
             boolean fits =
                     peers.size() < Limits.MAX_MEASURED_PEERS
                             && peer.getWorkerId().length() <= Limits.MAX_WORKER_ID
                             && peer.getEndpoint().length() <= Limits.MAX_ENDPOINT;
             if (fits) {
-                peers.add(new PeerAddress(peer.getWorkerId(), peer.getEndpoint()));
+                peers.add(new PingTarget(peer.getWorkerId(), peer.getEndpoint()));
             }
         }
         return peers;

@@ -24,7 +24,7 @@ public final class Reconciler {
     private long freeBytes;
 
     private Reconciler(
-            Desired desired, List<ObservedShard> observed, long lentBytes, long nowMillis) {
+            DesiredState desired, List<ObservedShard> observed, long lentBytes, long nowMillis) {
         desired.shards().forEach(shard -> this.desired.putIfAbsent(shard.key(), shard));
         observed.forEach(shard -> this.observed.put(shard.key(), shard));
         this.lentBytes = lentBytes;
@@ -43,7 +43,7 @@ public final class Reconciler {
      * @param lentBytes memory the donor lends
      */
     public static List<Action> next(
-            Desired desired, List<ObservedShard> observed, long lentBytes, long nowMillis) {
+            DesiredState desired, List<ObservedShard> observed, long lentBytes, long nowMillis) {
         return new Reconciler(desired, observed, lentBytes, nowMillis).actions();
     }
 

@@ -6,7 +6,7 @@ import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ModelSizes;
 import coop.sahkar.worker.head.ChatTemplate;
-import coop.sahkar.worker.relay.ReachedSources;
+import coop.sahkar.worker.relay.TunneledSources;
 import coop.sahkar.worker.store.Cancellation;
 import coop.sahkar.worker.store.ChatTemplates;
 import coop.sahkar.worker.store.FetchProgress;
@@ -27,20 +27,20 @@ final class ShardFetcher {
     private static final Logger LOG = LoggerFactory.getLogger(ShardFetcher.class);
 
     private final HostOptions options;
-    private final Manifests manifests;
+    private final ManifestSource manifests;
     private final ShardStore store;
-    private final Function<List<String>, ReachedSources> ways;
+    private final Function<List<String>, TunneledSources> ways;
 
     /** Where manifests come from. */
     @FunctionalInterface
-    interface Manifests {
+    interface ManifestSource {
         /** The checked manifest of a model. */
         ModelManifest of(String modelId) throws StoreException, InterruptedException;
     }
 
     /** Hears that a shard is on the disk. */
     @FunctionalInterface
-    interface Done {
+    interface FetchListener {
         void fetched(HostedShard shard, Fetched what);
     }
 
@@ -65,9 +65,9 @@ final class ShardFetcher {
      */
     ShardFetcher(
             HostOptions options,
-            Manifests manifests,
+            ManifestSource manifests,
             ShardStore store,
-            Function<List<String>, ReachedSources> ways) {
+            Function<List<String>, TunneledSources> ways) {
         this.options = options;
         this.manifests = manifests;
         this.store = store;
@@ -75,7 +75,7 @@ final class ShardFetcher {
     }
 
     /** Fetches a shard and says how that went; says nothing when it was cancelled. */
-    void fetch(HostedShard shard, Done done, BiConsumer<HostedShard, String> failed) {
+    void fetch(HostedShard shard, FetchListener done, BiConsumer<HostedShard, String> failed) {
         try {
             ModelManifest manifest = manifests.of(shard.key().modelId());
             long need =
@@ -152,7 +152,7 @@ final class ShardFetcher {
             FetchProgress progress,
             Cancellation cancellation)
             throws StoreException, InterruptedException {
-        try (ReachedSources sources = ways.apply(from)) {
+        try (TunneledSources sources = ways.apply(from)) {
             return store.obtain(manifest, span, sources.addresses(), progress, cancellation);
         }
     }

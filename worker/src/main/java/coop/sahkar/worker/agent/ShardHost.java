@@ -52,7 +52,7 @@ final class ShardHost implements AutoCloseable {
     private final Map<ShardKey, Integer> failures = new HashMap<>();
     private final ScheduledExecutorService thread;
 
-    private Desired desired = Desired.NOTHING;
+    private DesiredState desired = DesiredState.NOTHING;
     private final CountDownLatch empty = new CountDownLatch(1);
     private volatile boolean leaving;
     private volatile long generation;
@@ -91,7 +91,7 @@ final class ShardHost implements AutoCloseable {
     }
 
     /** What the pool wants here from now on, unless something newer is known. */
-    void assign(Desired next) {
+    void assign(DesiredState next) {
         post(() -> {
             if (next.generation() < desired.generation()) {
                 LOG.debug("an assignment of generation {} is old", next.generation());
@@ -154,7 +154,7 @@ final class ShardHost implements AutoCloseable {
         do {
             List<ObservedShard> observed =
                     hosted.values().stream().map(HostedShard::observed).toList();
-            Desired wanted = leaving ? served(desired) : desired;
+            DesiredState wanted = leaving ? served(desired) : desired;
             actions =
                     Reconciler.next(wanted, observed, options.lentBytes(), time.monotonicMillis());
             actions.forEach(this::carryOut);
@@ -182,8 +182,8 @@ final class ShardHost implements AutoCloseable {
     }
 
     /** One that leaves begins nothing any more. */
-    private Desired served(Desired all) {
-        return new Desired(
+    private DesiredState served(DesiredState all) {
+        return new DesiredState(
                 all.generation(),
                 all.shards().stream()
                         .filter(shard -> {
@@ -423,7 +423,7 @@ final class ShardHost implements AutoCloseable {
 
     /** Whatever the pool wants from here on: it has to do without. */
     void letGo() {
-        assign(new Desired(Long.MAX_VALUE, List.of()));
+        assign(new DesiredState(Long.MAX_VALUE, List.of()));
     }
 
     /** What one that leaves serves on for now. */

@@ -12,12 +12,12 @@ import java.util.concurrent.locks.ReentrantLock;
  * One manifest for all shards of a model, for as long as any holds it. The largest takes 20 MB of
  * the heap, and three times that while it is read; so one is read at a time.
  */
-final class SharedManifests implements ShardFetcher.Manifests {
-    private final ShardFetcher.Manifests pool;
+final class SharedManifests implements ShardFetcher.ManifestSource {
+    private final ShardFetcher.ManifestSource pool;
     private final Lock reading = new ReentrantLock();
     private final Map<String, WeakReference<ModelManifest>> held = new HashMap<>();
 
-    SharedManifests(ShardFetcher.Manifests pool) {
+    SharedManifests(ShardFetcher.ManifestSource pool) {
         this.pool = pool;
     }
 

@@ -1,10 +1,10 @@
 package coop.sahkar.worker.agent;
 
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.llama.LlamaLibrary;
@@ -92,7 +92,7 @@ final class SpeedProbe {
         long began = Time.system().nanoTime();
         Path file = data.resolve("speed-probe.gguf");
         try {
-            MODEL.write(file, Progress.NONE);
+            MODEL.write(file, ProgressListener.NONE);
             StageOptions options =
                     new StageOptions(threads, CONTEXT, 1, 1, StageOptions.KvType.F16);
             try (LlamaModel model = LlamaModel.load(library, file, cardLayers);
@@ -111,7 +111,7 @@ final class SpeedProbe {
 
     private static long decode(LlamaStage stage, long bytes) throws StageException {
         try (Arena arena = Arena.ofConfined()) {
-            Rows rows = new Rows(arena, 1, stage.shape().width());
+            BatchInput rows = new BatchInput(arena, 1, stage.shape().width());
             int position = 0;
             for (; position < WARM_UP_TOKENS; position++) {
                 token(stage, rows, position);
@@ -129,7 +129,8 @@ final class SpeedProbe {
         }
     }
 
-    private static void token(LlamaStage stage, Rows rows, int position) throws StageException {
+    private static void token(LlamaStage stage, BatchInput rows, int position)
+            throws StageException {
         rows.clear();
         rows.add(position % stage.shape().vocabulary(), position, 0, true);
         stage.compute(rows);

@@ -10,7 +10,7 @@ public interface WorkerListener {
     WorkerListener SILENT = new WorkerListener() {};
 
     /** It listens, and begins to look for its coordinators. */
-    default void ready(WorkerSelf self) {}
+    default void ready(WorkerDescriptor self) {}
 
     /**
      * What it does with graphics cards.

@@ -11,20 +11,20 @@ import coop.sahkar.proto.v1.MeasurePeers;
 import coop.sahkar.proto.v1.Revocations;
 import coop.sahkar.proto.v1.Welcome;
 import coop.sahkar.proto.v1.WorkerReport;
-import coop.sahkar.worker.engine.LogRoom;
+import coop.sahkar.worker.engine.LogStorage;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.engine.StageLostException;
 import coop.sahkar.worker.head.HeadService;
 import coop.sahkar.worker.llama.LlamaLibrary;
-import coop.sahkar.worker.peers.PeerAddress;
-import coop.sahkar.worker.peers.PeerMeter;
+import coop.sahkar.worker.peers.PeerLatencyMonitor;
 import coop.sahkar.worker.peers.PingService;
-import coop.sahkar.worker.relay.ReachedSources;
-import coop.sahkar.worker.relay.Relays;
+import coop.sahkar.worker.peers.PingTarget;
+import coop.sahkar.worker.relay.RelayClient;
+import coop.sahkar.worker.relay.TunneledSources;
 import coop.sahkar.worker.ring.Ring;
 import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.store.FetchPolicy;
-import coop.sahkar.worker.store.PoolModels;
+import coop.sahkar.worker.store.ModelsClient;
 import coop.sahkar.worker.store.ShardKey;
 import coop.sahkar.worker.store.ShardStore;
 import coop.sahkar.worker.store.TensorService;
@@ -67,8 +67,8 @@ public final class WorkerNode implements AutoCloseable {
     private final List<AutoCloseable> opened = new ArrayList<>();
     private final CountDownLatch stopped = new CountDownLatch(1);
     private final AtomicBoolean closing = new AtomicBoolean();
-    private final WorkerSelf self;
-    private final Cards cards;
+    private final WorkerDescriptor self;
+    private final GpuAllocator cards;
     private final long cardBytesPerSecond;
     private final TicketKeys keys = new TicketKeys();
     private final TensorStore files;
@@ -77,12 +77,12 @@ public final class WorkerNode implements AutoCloseable {
     private final KnownCoordinators coordinators;
     private final @Nullable URI metricsUrl;
     private final WorkerCertificate certificate;
-    private final Relays relays;
+    private final RelayClient relays;
     private final InetSocketAddress own;
-    private final PeerMeter meter;
-    private final RepairCalls repairs;
+    private final PeerLatencyMonitor meter;
+    private final RepairClient repairs;
     private final Ring ring;
-    private final Leave leave;
+    private final WorkerDrain leave;
 
     /**
      * Starts a worker. Returns when it listens; coordinators and shards come later.
@@ -92,7 +92,7 @@ public final class WorkerNode implements AutoCloseable {
      */
     public static WorkerNode start(WorkerOptions options, WorkerListener listener, Time time)
             throws WorkerException {
-        FirstSteps.take();
+        JitWarmUp.take();
         List<AutoCloseable> opened = new ArrayList<>();
         try {
             return new WorkerNode(options, listener, time, opened);
@@ -121,7 +121,7 @@ public final class WorkerNode implements AutoCloseable {
         this.certificate = WorkerCertificate.open(options, identity.workerId(), time);
         untilNow.add(certificate);
         Transport transport = certificate.transport();
-        this.relays = new Relays(identity.workerId(), transport, time);
+        this.relays = new RelayClient(identity.workerId(), transport, time);
         untilNow.add(relays);
         this.ring = new Ring(ringOptions(identity.workerId()), keys, relays, transport, time);
         untilNow.add(ring);
@@ -132,7 +132,7 @@ public final class WorkerNode implements AutoCloseable {
                                 services(identity.workerId(), heads))
                         .port();
         this.own = own(port);
-        this.cards = new Cards(library, options, listener::card);
+        this.cards = new GpuAllocator(library, options, listener::card);
         this.cardBytesPerSecond = cards.usable() ? cardSpeed(library) : 0;
         this.self = self(identity.workerId(), port, library);
         HostOptions hostOptions = hostOptions(library);
@@ -140,7 +140,7 @@ public final class WorkerNode implements AutoCloseable {
         untilNow.add(links);
         this.meter = meter();
         untilNow.add(meter);
-        this.repairs = new RepairCalls(links::known, ring.directory(), transport, time);
+        this.repairs = new RepairClient(links::known, ring.directory(), transport, time);
         untilNow.add(repairs);
         this.host =
                 new ShardHost(
@@ -157,7 +157,7 @@ public final class WorkerNode implements AutoCloseable {
                         time,
                         random);
         untilNow.add(host);
-        this.leave = new Leave(host, links::attached, time);
+        this.leave = new WorkerDrain(host, links::attached, time);
         this.metricsUrl = metrics(untilNow);
         opened.addAll(untilNow);
         listener.ready(self);
@@ -170,15 +170,15 @@ public final class WorkerNode implements AutoCloseable {
         return new ControlLinks(
                 self.hello(),
                 this::report,
-                new Heard(),
-                ControlPace.DEFAULT,
+                new ControlHandler(),
+                ReconnectPolicy.DEFAULT,
                 random,
                 certificate.transport(),
                 time);
     }
 
-    private PeerMeter meter() {
-        return new PeerMeter(
+    private PeerLatencyMonitor meter() {
+        return new PeerLatencyMonitor(
                 (coordinator, micros) -> links.measured(coordinator, MeasureAdapter.write(micros)),
                 certificate.transport(),
                 time);
@@ -189,7 +189,7 @@ public final class WorkerNode implements AutoCloseable {
         return new ShardFetcher(
                 hostOptions,
                 new SharedManifests(modelId ->
-                        new PoolModels(links.known(), transport, time).manifest(modelId)),
+                        new ModelsClient(links.known(), transport, time).manifest(modelId)),
                 new ShardStore(files, FetchPolicy.DEFAULT, transport, time),
                 this::ways);
     }
@@ -200,8 +200,8 @@ public final class WorkerNode implements AutoCloseable {
             return null;
         }
         var registry =
-                MetricsPage.registry(() ->
-                        new MetricsPage.View(
+                WorkerMetrics.registry(() ->
+                        new WorkerMetrics.View(
                                 self,
                                 self.memoryBytes() + cards.lentBytes(),
                                 files.usedBytes(),
@@ -230,7 +230,7 @@ public final class WorkerNode implements AutoCloseable {
                 : LlamaLibrary.inDirectory(chosen);
     }
 
-    private ReachedSources ways(List<String> sources) {
+    private TunneledSources ways(List<String> sources) {
         String ourselves = "sahkar://" + self.endpoint();
         return relays.reach(sources.stream().filter(s -> !s.equals(ourselves)).toList());
     }
@@ -269,11 +269,11 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     /** Where cards lend no memory of their own, all that is lent is passed at their speed. */
-    private WorkerSelf self(String workerId, int port, LlamaLibrary library)
+    private WorkerDescriptor self(String workerId, int port, LlamaLibrary library)
             throws StageException, IOException {
         boolean all = cards.usable() && cards.lentBytes() == 0;
         long speed = all ? cardBytesPerSecond : speed(library, 0);
-        return new WorkerSelf(
+        return new WorkerDescriptor(
                 workerId,
                 options.advertisedHost() + ":" + port,
                 options.software(),
@@ -285,9 +285,9 @@ public final class WorkerNode implements AutoCloseable {
                 options.owner());
     }
 
-    private LogRoom logs(List<AutoCloseable> untilNow) {
+    private LogStorage logs(List<AutoCloseable> untilNow) {
         Path folder = options.data().resolve("hidden-states");
-        LogRoom room = LogRoom.open(folder, LogRoom.MEMORY_BYTES, options.logDiskBytes());
+        LogStorage room = LogStorage.open(folder, LogStorage.MEMORY_BYTES, options.logDiskBytes());
         untilNow.add(room);
         return room;
     }
@@ -303,7 +303,7 @@ public final class WorkerNode implements AutoCloseable {
     }
 
     /** Who this worker is. */
-    public WorkerSelf self() {
+    public WorkerDescriptor self() {
         return self;
     }
 
@@ -340,7 +340,7 @@ public final class WorkerNode implements AutoCloseable {
         listener.shards(host.shards());
     }
 
-    private final class Heard implements ControlEvents {
+    private final class ControlHandler implements ControlEvents {
         @Override
         public void known(String coordinator, ByteString relayToken) {
             relays.admitted(coordinator, relayToken);
@@ -348,7 +348,7 @@ public final class WorkerNode implements AutoCloseable {
 
         @Override
         public void dialled(String coordinator, Optional<String> fault) {
-            if (fault.isPresent() && options.relaying() != Relaying.NEVER) {
+            if (fault.isPresent() && options.relaying() != RelayMode.NEVER) {
                 relays.serve(coordinator, own);
                 listener.relayed(coordinator, fault.get());
             } else {
@@ -366,7 +366,7 @@ public final class WorkerNode implements AutoCloseable {
         @Override
         public void assigned(String coordinator, Assignment assignment) {
             try {
-                Desired desired = AssignmentAdapter.read(assignment);
+                DesiredState desired = AssignmentAdapter.read(assignment);
                 files.lastCopies(AssignmentAdapter.lastCopies(assignment));
                 keys.replace(coordinator, assignment.getTicketKeysList());
                 host.assign(desired);
@@ -377,7 +377,7 @@ public final class WorkerNode implements AutoCloseable {
 
         @Override
         public void measure(String coordinator, MeasurePeers measure) {
-            List<PeerAddress> peers = MeasureAdapter.read(measure);
+            List<PingTarget> peers = MeasureAdapter.read(measure);
             meter.wanted(coordinator, peers, measure.getIntervalMillis());
             peers.forEach(peer -> ring.dialAhead(peer.workerId(), peer.endpoint()));
         }

@@ -46,12 +46,12 @@ public record WorkerOptions(
         List<HiddenCodec> codecs,
         @Nullable Path libraryDirectory,
         @Nullable Path home,
-        GpuUse gpu,
+        GpuOffload gpu,
         boolean ownProcess,
         long decodeBytesPerSecond,
         @Nullable InetSocketAddress metrics,
         String software,
-        Relaying relaying,
+        RelayMode relaying,
         String owner,
         @Nullable JoinToken joining) {
     private static final String LOOPBACK = "127.0.0.1";
@@ -101,12 +101,12 @@ public record WorkerOptions(
         private List<HiddenCodec> codecs = List.of();
         private @Nullable Path libraryDirectory;
         private @Nullable Path home;
-        private GpuUse gpu = GpuUse.OFF;
+        private GpuOffload gpu = GpuOffload.OFF;
         private boolean ownProcess;
         private long decodeBytesPerSecond;
         private @Nullable InetSocketAddress metrics;
         private String software = "dev";
-        private Relaying relaying = Relaying.AUTO;
+        private RelayMode relaying = RelayMode.AUTO;
         private String owner = "";
         private @Nullable JoinToken joining;
 
@@ -165,7 +165,7 @@ public record WorkerOptions(
         }
 
         /** What goes to a graphics card; nothing, unless this says so. */
-        public Builder gpu(GpuUse value) {
+        public Builder gpu(GpuOffload value) {
             gpu = value;
             return this;
         }
@@ -202,7 +202,7 @@ public record WorkerOptions(
         }
 
         /** When it is reached through coordinators. */
-        public Builder relaying(Relaying value) {
+        public Builder relaying(RelayMode value) {
             relaying = value;
             return this;
         }

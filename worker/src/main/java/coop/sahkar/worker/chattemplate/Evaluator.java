@@ -1,6 +1,6 @@
 package coop.sahkar.worker.chattemplate;
 
-import coop.sahkar.worker.chattemplate.Expression.Given;
+import coop.sahkar.worker.chattemplate.Expression.CallArguments;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -9,15 +9,15 @@ import org.jspecify.annotations.Nullable;
 
 /** Finds the values of expressions. */
 final class Evaluator {
-    private final Budget budget;
+    private final RenderBudget budget;
     private final Operators operators;
-    private final Access access;
+    private final MemberAccess access;
     private final Filters filters;
 
     Evaluator(Operators operators) {
         this.budget = operators.budget;
         this.operators = operators;
-        this.access = new Access(operators);
+        this.access = new MemberAccess(operators);
         this.filters = new Filters(operators, access);
     }
 
@@ -48,15 +48,15 @@ final class Evaluator {
                                     filter.name(),
                                     value(filter.of(), scope),
                                     arguments(filter.given(), scope));
-                    case Expression.Check check ->
-                            new Checks(operators)
+                    case Expression.Test check ->
+                            new JinjaTests(operators)
                                     .holds(
                                             check.name(),
                                             value(check.of(), scope),
                                             arguments(check.given(), scope));
                     case Expression.Sign sign -> signed(sign.minus(), value(sign.of(), scope));
                     case Expression.Binary binary -> binary(binary, scope);
-                    case Expression.Joined joined -> joined(joined, scope);
+                    case Expression.Concat joined -> joined(joined, scope);
                     case Expression.Comparison comparison -> compared(comparison, scope);
                     case Expression.Logic logic -> {
                         Object first = value(logic.first(), scope);
@@ -100,7 +100,7 @@ final class Evaluator {
         return map;
     }
 
-    Arguments arguments(Given given, Scope scope) {
+    Arguments arguments(CallArguments given, Scope scope) {
         List<Object> positional = values(given.positional(), scope);
         if (given.all() != null) {
             positional.addAll(Values.items(value(given.all(), scope)));
@@ -147,7 +147,7 @@ final class Evaluator {
         return value;
     }
 
-    private Object joined(Expression.Joined joined, Scope scope) {
+    private Object joined(Expression.Concat joined, Scope scope) {
         StringBuilder text = new StringBuilder();
         for (Expression part : joined.parts()) {
             text.append(PythonText.of(value(part, scope)));
@@ -158,7 +158,7 @@ final class Evaluator {
 
     private Object compared(Expression.Comparison comparison, Scope scope) {
         Object first = value(comparison.first(), scope);
-        for (Expression.Compared other : comparison.others()) {
+        for (Expression.ComparisonOperand other : comparison.others()) {
             Object second = value(other.value(), scope);
             if (!operators.compare(other.operator(), first, second)) {
                 return false;

@@ -36,13 +36,13 @@ sealed interface Expression {
             implements Expression {}
 
     /** {@code function(…)} */
-    record Call(Expression function, Given given) implements Expression {}
+    record Call(Expression function, CallArguments given) implements Expression {}
 
     /** {@code of | name(…)} */
-    record Filter(Expression of, String name, Given given) implements Expression {}
+    record Filter(Expression of, String name, CallArguments given) implements Expression {}
 
     /** {@code of is name(…)} */
-    record Check(Expression of, String name, Given given) implements Expression {}
+    record Test(Expression of, String name, CallArguments given) implements Expression {}
 
     /** {@code -of}, {@code +of} */
     record Sign(boolean minus, Expression of) implements Expression {}
@@ -51,10 +51,10 @@ sealed interface Expression {
     record Binary(String operator, Expression first, Expression second) implements Expression {}
 
     /** {@code a ~ b ~ c} */
-    record Joined(List<Expression> parts) implements Expression {}
+    record Concat(List<Expression> parts) implements Expression {}
 
     /** {@code first < second < third}: each value is compared with the next. */
-    record Comparison(Expression first, List<Compared> others) implements Expression {}
+    record Comparison(Expression first, List<ComparisonOperand> others) implements Expression {}
 
     /** {@code and}, {@code or}: the value that decides. */
     record Logic(boolean and, Expression first, Expression second) implements Expression {}
@@ -67,7 +67,7 @@ sealed interface Expression {
             implements Expression {}
 
     /** What stands behind a comparison's operator. */
-    record Compared(String operator, Expression value) {}
+    record ComparisonOperand(String operator, Expression value) {}
 
     /**
      * What a call gives, as it is written.
@@ -75,11 +75,11 @@ sealed interface Expression {
      * @param all what stands behind {@code *}
      * @param allNamed what stands behind {@code **}
      */
-    record Given(
+    record CallArguments(
             List<Expression> positional,
             List<Map.Entry<String, Expression>> named,
             @Nullable Expression all,
             @Nullable Expression allNamed) {
-        static final Given NOTHING = new Given(List.of(), List.of(), null, null);
+        static final CallArguments NOTHING = new CallArguments(List.of(), List.of(), null, null);
     }
 }

@@ -1,6 +1,6 @@
 package coop.sahkar.worker.chattemplate;
 
-import coop.sahkar.worker.chattemplate.Expression.Given;
+import coop.sahkar.worker.chattemplate.Expression.CallArguments;
 import java.math.BigInteger;
 import java.util.ArrayList;
 import java.util.List;
@@ -102,16 +102,16 @@ final class ExpressionParser {
 
     private Expression comparison() {
         Expression first = sum();
-        List<Expression.Compared> others = new ArrayList<>();
+        List<Expression.ComparisonOperand> others = new ArrayList<>();
         while (true) {
             if (in.now().kind() == Token.Kind.OPERATOR && COMPARISONS.contains(in.now().text())) {
-                others.add(new Expression.Compared(in.next().text(), sum()));
+                others.add(new Expression.ComparisonOperand(in.next().text(), sum()));
             } else if (in.skip("in")) {
-                others.add(new Expression.Compared("in", sum()));
+                others.add(new Expression.ComparisonOperand("in", sum()));
             } else if (in.now().is("not") && in.following().is("in")) {
                 in.next();
                 in.next();
-                others.add(new Expression.Compared("not in", sum()));
+                others.add(new Expression.ComparisonOperand("not in", sum()));
             } else {
                 return others.isEmpty() ? first : new Expression.Comparison(first, others);
             }
@@ -135,7 +135,7 @@ final class ExpressionParser {
         while (in.skip("~")) {
             parts.add(product());
         }
-        return new Expression.Joined(parts);
+        return new Expression.Concat(parts);
     }
 
     private Expression product() {
@@ -312,20 +312,20 @@ final class ExpressionParser {
     /** A filter, behind its stroke. */
     Expression filter(Expression of) {
         String name = in.name();
-        return new Expression.Filter(of, name, in.now().is("(") ? given() : Given.NOTHING);
+        return new Expression.Filter(of, name, in.now().is("(") ? given() : CallArguments.NOTHING);
     }
 
     private Expression check(Expression of) {
         boolean negated = in.skip("not");
         String name = in.name();
-        Given given = Given.NOTHING;
+        CallArguments given = CallArguments.NOTHING;
         Token now = in.now();
         if (now.is("(")) {
             given = given();
         } else if (beginsArgument(now)) {
-            given = new Given(List.of(parts(primary())), List.of(), null, null);
+            given = new CallArguments(List.of(parts(primary())), List.of(), null, null);
         }
-        Expression check = new Expression.Check(of, name, given);
+        Expression check = new Expression.Test(of, name, given);
         return negated ? new Expression.Not(check) : check;
     }
 
@@ -337,7 +337,7 @@ final class ExpressionParser {
         };
     }
 
-    Given given() {
+    CallArguments given() {
         in.expect("(");
         List<Expression> positional = new ArrayList<>();
         List<Map.Entry<String, Expression>> named = new ArrayList<>();
@@ -361,6 +361,6 @@ final class ExpressionParser {
                 in.expect(",");
             }
         }
-        return new Given(positional, named, all, allNamed);
+        return new CallArguments(positional, named, all, allNamed);
     }
 }

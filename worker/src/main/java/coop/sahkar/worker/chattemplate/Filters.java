@@ -18,8 +18,8 @@ final class Filters {
     private static final int MAX_PLACES = 300;
 
     private final Operators operators;
-    private final Budget budget;
-    private final Access access;
+    private final RenderBudget budget;
+    private final MemberAccess access;
 
     private interface Filter {
         Object apply(Filters filters, Object value, Arguments given);
@@ -48,7 +48,7 @@ final class Filters {
         ALL.put("lower", (f, value, given) -> f.text("lower", value, given));
         ALL.put(
                 "replace",
-                (f, value, given) -> TextMethods.replace(PythonText.of(value), given, f.budget));
+                (f, value, given) -> StringMethods.replace(PythonText.of(value), given, f.budget));
         ALL.put("round", (_, value, given) -> rounded(value, given));
         ALL.put(
                 "safe",
@@ -63,7 +63,7 @@ final class Filters {
         ALL.put("wordcount", (_, value, _) -> WORD.matcher(PythonText.of(value)).results().count());
     }
 
-    Filters(Operators operators, Access access) {
+    Filters(Operators operators, MemberAccess access) {
         this.operators = operators;
         this.budget = operators.budget;
         this.access = access;
@@ -90,7 +90,7 @@ final class Filters {
     }
 
     private Object text(String method, Object value, Arguments given) {
-        return TextMethods.call(method, softText(value), given, budget);
+        return StringMethods.call(method, softText(value), given, budget);
     }
 
     private Object items(Object value) {
@@ -119,7 +119,7 @@ final class Filters {
 
     private Object formatted(Object value, Arguments given) {
         Object values = given.named().isEmpty() ? new Tuple(given.positional()) : named(given);
-        return Formats.percent(PythonText.of(value), values, budget);
+        return StringFormatting.percent(PythonText.of(value), values, budget);
     }
 
     private static Object named(Arguments given) {
@@ -201,7 +201,7 @@ final class Filters {
                         : " ".repeat(Math.clamp(Values.whole(width), 0, 1000));
         boolean blankToo = given.flag(2, "blank");
         String text = PythonText.of(value);
-        List<Object> lines = TextMethods.lines(text + "\n", false);
+        List<Object> lines = StringMethods.lines(text + "\n", false);
         budget.text(text.length() + (long) lines.size() * by.length());
         String all =
                 lines.stream()

@@ -49,7 +49,7 @@ final class JsonText {
     }
 
     private void write(Object value, int depth) {
-        Budget budget = operators.budget;
+        RenderBudget budget = operators.budget;
         budget.enter();
         budget.text(out.length());
         switch (value) {

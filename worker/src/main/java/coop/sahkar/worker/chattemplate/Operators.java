@@ -8,9 +8,9 @@ import java.util.Objects;
 
 /** What Python's operators make of two values, and at what cost. */
 final class Operators {
-    final Budget budget;
+    final RenderBudget budget;
 
-    Operators(Budget budget) {
+    Operators(RenderBudget budget) {
         this.budget = budget;
     }
 
@@ -21,7 +21,7 @@ final class Operators {
             }
         }
         if (operator.equals("%") && Values.isText(first)) {
-            return Formats.percent(first, second, budget);
+            return StringFormatting.percent(first, second, budget);
         }
         if (operator.equals("+") && !Values.isNumber(first)) {
             return joined(first, second);

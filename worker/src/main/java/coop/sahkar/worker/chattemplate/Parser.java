@@ -86,19 +86,19 @@ final class Parser {
             case "set" -> assignment();
             case "macro" -> {
                 String name = in.name();
-                yield new Statement.Define(routine(name, "endmacro"));
+                yield new Statement.DefineMacro(routine(name, "endmacro"));
             }
             case "call" -> call(line);
             case "filter" -> {
                 Expression value = expressions.filter(new Expression.Name(CAPTURED));
-                yield new Statement.PrintText(expressions.filters(value), bodyUntil("endfilter"));
+                yield new Statement.FilterBlock(expressions.filters(value), bodyUntil("endfilter"));
             }
             case "with" -> with();
-            case "generation" -> new Statement.Within(List.of(), bodyUntil("endgeneration"));
+            case "generation" -> new Statement.ScopedBlock(List.of(), bodyUntil("endgeneration"));
             case "block" -> {
                 String name = in.name();
                 in.skip("scoped");
-                Statement block = new Statement.Within(List.of(), bodyUntil("endblock"));
+                Statement block = new Statement.ScopedBlock(List.of(), bodyUntil("endblock"));
                 in.skip(name);
                 yield block;
             }
@@ -106,7 +106,7 @@ final class Parser {
                 if (!in.skip("false")) {
                     throw TemplateException.syntax(line, "texts are not escaped for HTML here");
                 }
-                yield new Statement.Within(List.of(), bodyUntil("endautoescape"));
+                yield new Statement.ScopedBlock(List.of(), bodyUntil("endautoescape"));
             }
             case "break" -> new Statement.Break();
             case "continue" -> new Statement.Continue();
@@ -158,7 +158,7 @@ final class Parser {
             return new Statement.Assign(target, expressions.tuple());
         }
         Expression value = expressions.filters(new Expression.Name(CAPTURED));
-        return new Statement.AssignText(target, value, bodyUntil("endset"));
+        return new Statement.AssignBlock(target, value, bodyUntil("endset"));
     }
 
     /** What is set: a name, a namespace's attribute, or several with commas between them. */
@@ -181,10 +181,10 @@ final class Parser {
             }
             several |= in.now().is(",");
         } while (in.skip(","));
-        return several ? new Target.Several(targets) : targets.getFirst();
+        return several ? new Target.Unpack(targets) : targets.getFirst();
     }
 
-    private Statement.Routine routine(String name, String end) {
+    private Statement.MacroDefinition routine(String name, String end) {
         List<Statement.Parameter> parameters = new ArrayList<>();
         if (in.skip("(")) {
             while (!in.skip(")")) {
@@ -196,7 +196,7 @@ final class Parser {
                 }
             }
         }
-        return new Statement.Routine(name, parameters, bodyUntil(end));
+        return new Statement.MacroDefinition(name, parameters, bodyUntil(end));
     }
 
     private Statement call(int line) {
@@ -212,7 +212,8 @@ final class Parser {
             throw TemplateException.syntax(line, "'call' wants a call");
         }
         List<Statement> body = bodyUntil("endcall");
-        return new Statement.CallWith(new Statement.Routine("caller", parameters, body), call);
+        return new Statement.CallBlock(
+                new Statement.MacroDefinition("caller", parameters, body), call);
     }
 
     private Statement with() {
@@ -223,6 +224,6 @@ final class Parser {
             names.add(new Statement.Assign(name, expressions.expression()));
             in.skip(",");
         }
-        return new Statement.Within(names, bodyUntil("endwith"));
+        return new Statement.ScopedBlock(names, bodyUntil("endwith"));
     }
 }

@@ -60,7 +60,8 @@ final class PythonText {
                 }
                 out.append(map.isEmpty() ? "{}" : "}");
             }
-            case Function _ when !(value instanceof Access.Attributes) -> out.append("<function>");
+            case Function _ when !(value instanceof MemberAccess.Attributes) ->
+                    out.append("<function>");
             case Namespace namespace -> {
                 show(namespace.attributes, out.append("<Namespace "));
                 out.append('>');

@@ -12,11 +12,11 @@ import org.jspecify.annotations.Nullable;
 /** Carries out a template's statements, once. */
 final class Renderer {
     private final Operators operators;
-    private final Budget budget;
+    private final RenderBudget budget;
     private final Evaluator evaluator;
     private StringBuilder out = new StringBuilder();
 
-    Renderer(Budget budget) {
+    Renderer(RenderBudget budget) {
         this.operators = new Operators(budget);
         this.budget = budget;
         this.evaluator = new Evaluator(operators);
@@ -56,23 +56,23 @@ final class Renderer {
             case Statement.For loop -> loop(loop, evaluator.value(loop.values(), scope), scope, 0);
             case Statement.Assign assign ->
                     set(assign.target(), evaluator.value(assign.value(), scope), scope);
-            case Statement.AssignText assign -> {
+            case Statement.AssignBlock assign -> {
                 Scope inner = captured(assign.body(), scope);
                 set(assign.target(), evaluator.value(assign.value(), inner), scope);
             }
-            case Statement.PrintText print -> {
+            case Statement.FilterBlock print -> {
                 Scope inner = captured(print.body(), scope);
                 write(PythonText.of(evaluator.value(print.value(), inner)));
             }
-            case Statement.Define define ->
+            case Statement.DefineMacro define ->
                     scope.set(define.macro().name(), routine(define.macro(), scope));
-            case Statement.CallWith with -> {
+            case Statement.CallBlock with -> {
                 Object function = evaluator.value(with.call().function(), scope);
                 Arguments given = evaluator.arguments(with.call().given(), scope);
                 Function caller = routine(with.caller(), scope);
                 write(PythonText.of(Evaluator.call(function, given.with("caller", caller))));
             }
-            case Statement.Within within -> {
+            case Statement.ScopedBlock within -> {
                 Scope inner = new Scope(scope);
                 for (Statement.Assign name : within.names()) {
                     set(name.target(), evaluator.value(name.value(), scope), inner);
@@ -114,7 +114,7 @@ final class Renderer {
                                 text(() ->
                                         loop(loop, given.require(0, "iterable"), scope, depth + 1));
         int length = loop.test() == null ? items.size() : -1;
-        Loop state = new Loop(operators, passing, length, depth, again);
+        LoopContext state = new LoopContext(operators, passing, length, depth, again);
         boolean any = false;
         for (Object item = state.next(); item != null; item = state.next()) {
             any = true;
@@ -172,7 +172,7 @@ final class Renderer {
                 }
                 namespace.attributes.put(part.name(), value);
             }
-            case Target.Several several -> {
+            case Target.Unpack several -> {
                 List<Object> values = Values.items(value);
                 if (values.size() != several.targets().size()) {
                     throw TemplateException.failed(
@@ -206,7 +206,7 @@ final class Renderer {
         }
     }
 
-    private Function routine(Statement.Routine routine, Scope scope) {
+    private Function routine(Statement.MacroDefinition routine, Scope scope) {
         return new Macro(
                 routine,
                 given -> {
@@ -216,7 +216,7 @@ final class Renderer {
                 });
     }
 
-    private void bind(Statement.Routine routine, Arguments given, Scope scope) {
+    private void bind(Statement.MacroDefinition routine, Arguments given, Scope scope) {
         List<Statement.Parameter> parameters = routine.parameters();
         Map<String, Object> named = new LinkedHashMap<>(given.named());
         Object caller = named.remove("caller");
@@ -239,8 +239,8 @@ final class Renderer {
     }
 
     /** A macro, with what templates may ask of it. */
-    private record Macro(Statement.Routine routine, Function body)
-            implements Function, Access.Attributes {
+    private record Macro(Statement.MacroDefinition routine, Function body)
+            implements Function, MemberAccess.Attributes {
         @Override
         public Object call(Arguments arguments) {
             return body.call(arguments);

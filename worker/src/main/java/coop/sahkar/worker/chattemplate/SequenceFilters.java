@@ -34,11 +34,11 @@ final class SequenceFilters {
             Set.of("map", "select", "reject", "selectattr", "rejectattr");
 
     private final Filters filters;
-    private final Access access;
+    private final MemberAccess access;
     private final Operators operators;
-    private final Budget budget;
+    private final RenderBudget budget;
 
-    SequenceFilters(Filters filters, Access access, Operators operators) {
+    SequenceFilters(Filters filters, MemberAccess access, Operators operators) {
         this.filters = filters;
         this.access = access;
         this.operators = operators;
@@ -137,7 +137,7 @@ final class SequenceFilters {
     private boolean holds(Object value, Arguments test) {
         return test.size() == 0
                 ? Values.truth(value)
-                : new Checks(operators)
+                : new JinjaTests(operators)
                         .holds(Values.text(test.positional().getFirst()), value, test.after(1));
     }
 

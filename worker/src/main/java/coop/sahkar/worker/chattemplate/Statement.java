@@ -35,19 +35,20 @@ sealed interface Statement {
      *
      * @param value made of what {@link Parser#CAPTURED} stands for: the text within
      */
-    record AssignText(Target target, Expression value, List<Statement> body) implements Statement {}
+    record AssignBlock(Target target, Expression value, List<Statement> body)
+            implements Statement {}
 
-    /** {@code filter … endfilter}; {@code value} as in {@link AssignText}. */
-    record PrintText(Expression value, List<Statement> body) implements Statement {}
+    /** {@code filter … endfilter}; {@code value} as in {@link AssignBlock}. */
+    record FilterBlock(Expression value, List<Statement> body) implements Statement {}
 
     /** {@code macro name(parameters)} */
-    record Define(Routine macro) implements Statement {}
+    record DefineMacro(MacroDefinition macro) implements Statement {}
 
     /** {@code call(parameters) function(…)}: what stands within is its {@code caller}. */
-    record CallWith(Routine caller, Expression.Call call) implements Statement {}
+    record CallBlock(MacroDefinition caller, Expression.Call call) implements Statement {}
 
     /** {@code with a = 1}, and other blocks whose names end with them. */
-    record Within(List<Assign> names, List<Statement> body) implements Statement {}
+    record ScopedBlock(List<Assign> names, List<Statement> body) implements Statement {}
 
     /** {@code break} */
     record Break() implements Statement {}
@@ -56,7 +57,7 @@ sealed interface Statement {
     record Continue() implements Statement {}
 
     /** A body that can be called. */
-    record Routine(String name, List<Parameter> parameters, List<Statement> body) {}
+    record MacroDefinition(String name, List<Parameter> parameters, List<Statement> body) {}
 
     /** What a macro may be given. */
     record Parameter(String name, @Nullable Expression otherwise) {}
@@ -70,6 +71,6 @@ sealed interface Statement {
         record Attribute(String namespace, String name) implements Target {}
 
         /** Several at once. */
-        record Several(List<Target> targets) implements Target {}
+        record Unpack(List<Target> targets) implements Target {}
     }
 }

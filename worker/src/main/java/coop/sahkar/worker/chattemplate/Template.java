@@ -42,7 +42,7 @@ public final class Template {
      * @throws TemplateException if that comes to no text
      */
     public String render(Map<String, ?> variables, LocalDateTime now, int mostCharacters) {
-        Budget budget = new Budget(mostCharacters);
+        RenderBudget budget = new RenderBudget(mostCharacters);
         Scope globals = new Scope(null);
         globals.set("range", (Function) given -> range(given, budget));
         globals.set("dict", (Function) Template::dict);
@@ -51,7 +51,7 @@ public final class Template {
         globals.set("raise_exception", (Function) Template::refuse);
         globals.set(
                 "strftime_now",
-                (Function) given -> Dates.format(now, Values.text(given.require(0, "format"))));
+                (Function) given -> Strftime.format(now, Values.text(given.require(0, "format"))));
         Scope scope = new Scope(globals);
         variables.forEach((name, value) -> scope.set(name, Values.of(value)));
         try {
@@ -65,7 +65,7 @@ public final class Template {
     /** Values as Jinja2's {@code tojson} writes them for chat templates. */
     public static String json(Object value, int mostCharacters) {
         return JsonText.of(
-                Values.of(value), Arguments.NONE, new Operators(new Budget(mostCharacters)));
+                Values.of(value), Arguments.NONE, new Operators(new RenderBudget(mostCharacters)));
     }
 
     /** What stands between elements: nothing when it is called first. */
@@ -80,7 +80,7 @@ public final class Template {
                 TemplateException.Kind.REFUSED, PythonText.of(given.get(0, "message", "")));
     }
 
-    private static Object range(Arguments given, Budget budget) {
+    private static Object range(Arguments given, RenderBudget budget) {
         boolean one = given.size() < 2;
         int from = one ? 0 : given.whole(0, "start", 0);
         int to = given.whole(one ? 0 : 1, "stop", 0);

@@ -18,7 +18,7 @@ sealed class Tuple extends AbstractList<Object> implements RandomAccess {
     }
 
     /** What {@code groupby} makes: what its members have in common, and these. */
-    static final class Group extends Tuple implements Access.Attributes {
+    static final class Group extends Tuple implements MemberAccess.Attributes {
         final List<Object> members;
 
         Group(Object grouper, List<Object> members) {

@@ -2,12 +2,12 @@ package coop.sahkar.worker.draft;
 
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.time.Time;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.LoadedStage;
-import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.Stage;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.engine.StageFactory;
-import coop.sahkar.worker.engine.TokenChance;
+import coop.sahkar.worker.engine.TokenLogprob;
 import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -54,27 +54,27 @@ public final class DraftModel implements AutoCloseable {
     private final Thread thread;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
-    private final List<Seat> seats = new ArrayList<>(SEQUENCES);
+    private final List<Slot> seats = new ArrayList<>(SEQUENCES);
     private boolean closing;
     private double eachNanos;
     private int turn;
 
     /** One sequence of its KV and whose text that is. Guarded by the lock. */
-    private static final class Seat {
+    private static final class Slot {
         final int sequence;
         @Nullable SessionId session;
-        @Nullable Follower follower;
-        DraftLine line = new DraftLine(new int[0]);
+        @Nullable SlotSource follower;
+        DraftSequence line = new DraftSequence(new int[0]);
         long untilNanos;
 
-        Seat(int sequence) {
+        Slot(int sequence) {
             this.sequence = sequence;
         }
     }
 
     /** Rows to compute, none to forget what the seat's KV holds. */
     @SuppressWarnings("ArrayRecordComponent")
-    private record Work(Seat seat, DraftLine line, int from, int[] tokens, boolean guesses) {}
+    private record Work(Slot seat, DraftSequence line, int from, int[] tokens, boolean guesses) {}
 
     /**
      * Prepares it; {@link #launch} sets it to work.
@@ -91,7 +91,7 @@ public final class DraftModel implements AutoCloseable {
         this.vocabulary = vocabulary;
         this.thread = Thread.ofPlatform().name("draft-" + name).daemon(true).unstarted(this::run);
         for (int i = 0; i < SEQUENCES; i++) {
-            seats.add(new Seat(i));
+            seats.add(new Slot(i));
         }
     }
 
@@ -127,16 +127,16 @@ public final class DraftModel implements AutoCloseable {
             SessionId session, int[] text, long restMillis, Drafter drafter, Runnable more) {
         lock.lock();
         try {
-            Optional<Seat> free = closing || !drafter.guesses() ? Optional.empty() : seat(session);
+            Optional<Slot> free = closing || !drafter.guesses() ? Optional.empty() : seat(session);
             free.ifPresent(seat -> {
                 if (session.equals(seat.session)) {
                     seat.line.begins(text);
                 } else {
-                    seat.line = new DraftLine(text);
+                    seat.line = new DraftSequence(text);
                 }
                 seat.session = session;
-                Follower follower =
-                        new Follower(seat, TimeUnit.MILLISECONDS.toNanos(restMillis), more);
+                SlotSource follower =
+                        new SlotSource(seat, TimeUnit.MILLISECONDS.toNanos(restMillis), more);
                 seat.follower = follower;
                 drafter.uses(follower);
             });
@@ -145,7 +145,7 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
-    private Optional<Seat> seat(SessionId session) {
+    private Optional<Slot> seat(SessionId session) {
         long now = time.nanoTime();
         return seats.stream()
                 .filter(seat -> session.equals(seat.session))
@@ -157,13 +157,13 @@ public final class DraftModel implements AutoCloseable {
     }
 
     /** What a generation's drafter has of it. */
-    private final class Follower implements DraftSource {
-        private final Seat seat;
+    private final class SlotSource implements DraftSource {
+        private final Slot seat;
         private final long restNanos;
         private final Runnable more;
         private boolean tell;
 
-        Follower(Seat seat, long restNanos, Runnable more) {
+        SlotSource(Slot seat, long restNanos, Runnable more) {
             this.seat = seat;
             this.restNanos = restNanos;
             this.more = more;
@@ -175,11 +175,11 @@ public final class DraftModel implements AutoCloseable {
         }
 
         @Override
-        public Guesses behind(int[] tokens, int known) {
+        public DraftTokens behind(int[] tokens, int known) {
             lock.lock();
             try {
                 if (!seated()) {
-                    return Guesses.NONE;
+                    return DraftTokens.NONE;
                 }
                 seat.untilNanos = time.nanoTime() + IDLE_NANOS;
                 seat.line.says(tokens, known);
@@ -244,7 +244,7 @@ public final class DraftModel implements AutoCloseable {
                                     + " take a draft model with attention in every block");
                 }
                 int most = Math.min(MOST_ROWS, stage.shape().maxRows());
-                Rows rows = new Rows(arena, most, stage.shape().width());
+                BatchInput rows = new BatchInput(arena, most, stage.shape().width());
                 ready.complete(null);
                 for (Work next = next(most); next != null; next = next(most)) {
                     compute(stage, rows, next);
@@ -281,7 +281,7 @@ public final class DraftModel implements AutoCloseable {
         try {
             while (!closing) {
                 for (int i = 0; i < seats.size(); i++) {
-                    Seat seat = seats.get((turn + i) % seats.size());
+                    Slot seat = seats.get((turn + i) % seats.size());
                     Work work = work(seat, most);
                     if (work != null) {
                         turn = seat.sequence + 1;
@@ -296,11 +296,11 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
-    private @Nullable Work work(Seat seat, int most) {
+    private @Nullable Work work(Slot seat, int most) {
         if (seat.session != null && time.nanoTime() - seat.untilNanos >= 0) {
             seat.follower = null;
             seat.session = null;
-            seat.line = new DraftLine(new int[0]);
+            seat.line = new DraftSequence(new int[0]);
             return new Work(seat, seat.line, 0, new int[0], false);
         }
         if (seat.follower == null || !seat.line.works()) {
@@ -311,7 +311,7 @@ public final class DraftModel implements AutoCloseable {
         return new Work(seat, seat.line, from, tokens, from + tokens.length == seat.line.end());
     }
 
-    private void compute(Stage stage, Rows rows, Work work) {
+    private void compute(Stage stage, BatchInput rows, Work work) {
         int sequence = work.seat.sequence;
         stage.truncate(sequence, work.from);
         int count = work.tokens.length;
@@ -331,15 +331,15 @@ public final class DraftModel implements AutoCloseable {
             noRoom(work.seat);
             return;
         }
-        TokenChance next =
+        TokenLogprob next =
                 work.guesses
-                        ? TokenChance.of(stage.logits(count - 1), stage.shape().vocabulary(), 0, 1)
+                        ? TokenLogprob.of(stage.logits(count - 1), stage.shape().vocabulary(), 0, 1)
                                 .getLast()
                         : null;
         computed(work, next, Time.system().nanoTime() - began);
     }
 
-    private void computed(Work work, @Nullable TokenChance next, long nanos) {
+    private void computed(Work work, @Nullable TokenLogprob next, long nanos) {
         Runnable told = null;
         lock.lock();
         try {
@@ -366,13 +366,13 @@ public final class DraftModel implements AutoCloseable {
      * The KV has no room for that text. What generations that are over have left there goes; if
      * there is no such thing, this one goes on without guesses.
      */
-    private void noRoom(Seat seat) {
+    private void noRoom(Slot seat) {
         Runnable told;
         lock.lock();
         try {
             told = waiting(seat);
             seat.line.forget();
-            List<Seat> resting =
+            List<Slot> resting =
                     seats.stream()
                             .filter(other -> other.session != null && other.follower == null)
                             .toList();
@@ -389,8 +389,8 @@ public final class DraftModel implements AutoCloseable {
         }
     }
 
-    private static @Nullable Runnable waiting(Seat seat) {
-        Follower follower = seat.follower;
+    private static @Nullable Runnable waiting(Slot seat) {
+        SlotSource follower = seat.follower;
         if (follower == null || !follower.tell) {
             return null;
         }

@@ -9,8 +9,8 @@ public interface DraftSource extends AutoCloseable {
     DraftSource NONE =
             new DraftSource() {
                 @Override
-                public Guesses behind(int[] tokens, int known) {
-                    return Guesses.NONE;
+                public DraftTokens behind(int[] tokens, int known) {
+                    return DraftTokens.NONE;
                 }
 
                 @Override
@@ -32,7 +32,7 @@ public interface DraftSource extends AutoCloseable {
      * @param tokens not kept; what was told before only grows
      * @param known how many there are
      */
-    Guesses behind(int[] tokens, int known);
+    DraftTokens behind(int[] tokens, int known);
 
     /**
      * Says how many guesses are of use behind that text.

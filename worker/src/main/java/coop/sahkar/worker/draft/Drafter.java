@@ -10,8 +10,8 @@ import org.jspecify.annotations.Nullable;
  * model.
  *
  * <p>A draft that is wrong costs the time of its row in every stage. So as many are sent as promise
- * the most tokens for the time, by how often guesses came true ({@link DraftOdds}) and what a row
- * more takes ({@link DraftCost}): none in a text that nobody can guess, many where the network
+ * the most tokens for the time, by how often guesses came true ({@link AcceptanceRates}) and what a
+ * row more takes ({@link DraftCost}): none in a text that nobody can guess, many where the network
  * takes most of a trip. There it also pays to wait a moment for guesses that a draft model is about
  * to make. Guesses that are not sent are judged too, so it begins when they turn out well.
  *
@@ -37,17 +37,17 @@ public final class Drafter {
 
     private static final int NOWHERE = -1;
 
-    private final EarlierText earlier;
-    private final DraftOdds ofEarlier = DraftOdds.ofEarlierText();
-    private final DraftOdds ofModel = DraftOdds.ofModel();
+    private final PromptLookup earlier;
+    private final AcceptanceRates ofEarlier = AcceptanceRates.ofEarlierText();
+    private final AcceptanceRates ofModel = AcceptanceRates.ofModel();
     private final DraftCost cost = new DraftCost();
     private final boolean off;
     private DraftSource model = DraftSource.NONE;
     private long waitsUntil;
     private boolean waits;
 
-    private Guesses guesses = Guesses.NONE;
-    private DraftOdds odds = ofEarlier;
+    private DraftTokens guesses = DraftTokens.NONE;
+    private AcceptanceRates odds = ofEarlier;
     private int guessedAt = NOWHERE;
     private int sent;
     private int drafts;
@@ -67,7 +67,7 @@ public final class Drafter {
      */
     public Drafter(int[] prompt, int[] prediction, boolean off) {
         this.off = off;
-        this.earlier = new EarlierText(prompt, prediction);
+        this.earlier = new PromptLookup(prompt, prediction);
     }
 
     /** Whether it guesses at all. */
@@ -102,10 +102,10 @@ public final class Drafter {
             model.wants(0, false);
             return send(Choice.NONE, ofEarlier, known, nowNanos);
         }
-        Guesses repeated = earlier.behind(tokens, known).until(last);
+        DraftTokens repeated = earlier.behind(tokens, known).until(last);
         Choice fromText = choose(repeated, ofEarlier, most, Double.POSITIVE_INFINITY);
-        Guesses made = model.behind(tokens, known);
-        Guesses fit = made.until(last);
+        DraftTokens made = model.behind(tokens, known);
+        DraftTokens fit = made.until(last);
         boolean more = fit.count() == made.count() && !(waits && nowNanos >= waitsUntil);
         double each = more ? cost.trips(model.nanosEach()) : Double.POSITIVE_INFINITY;
         Choice fromModel =
@@ -135,7 +135,7 @@ public final class Drafter {
         return !cost.known() || known % LOOK_AGAIN == 0 ? LOOK : 0;
     }
 
-    private int[] send(Choice choice, DraftOdds ofThese, int known, long nowNanos) {
+    private int[] send(Choice choice, AcceptanceRates ofThese, int known, long nowNanos) {
         if (waits) {
             waits = false;
             cost.pause(nowNanos); // the trip begins now
@@ -151,7 +151,7 @@ public final class Drafter {
     /** Nothing was sent behind the last tokens, or what was sent is not to be relied on. */
     public void forget() {
         guessedAt = NOWHERE;
-        guesses = Guesses.NONE;
+        guesses = DraftTokens.NONE;
         sent = 0;
     }
 
@@ -176,7 +176,7 @@ public final class Drafter {
         boolean hit = guesses.tokens()[index] == token;
         odds.saw(guesses.signs()[index], hit);
         if (!hit) {
-            guesses = Guesses.NONE;
+            guesses = DraftTokens.NONE;
             return false;
         }
         if (index >= sent) {
@@ -208,8 +208,8 @@ public final class Drafter {
      * @param count more than there are where the rest is worth waiting for
      * @param pace tokens for the time, beside a trip without drafts
      */
-    private record Choice(Guesses guesses, int count, double pace) {
-        static final Choice NONE = new Choice(Guesses.NONE, 0, WORTH);
+    private record Choice(DraftTokens guesses, int count, double pace) {
+        static final Choice NONE = new Choice(DraftTokens.NONE, 0, WORTH);
     }
 
     /**
@@ -217,7 +217,7 @@ public final class Drafter {
      *
      * @param each how long another guess takes, in trips without drafts
      */
-    private Choice choose(Guesses from, DraftOdds ofThese, int most, double each) {
+    private Choice choose(DraftTokens from, AcceptanceRates ofThese, int most, double each) {
         int there = from.count();
         int best = 0;
         double bestPace = WORTH;

@@ -55,7 +55,7 @@ final class BoundaryLog {
         while (!frames.isEmpty() && frames.getLast().endPosition() > position) {
             Frame last = removed(frames.removeLast());
             if (last.firstPosition() < position) {
-                added(frames::addLast, FrameCut.rows(last, last.firstPosition(), position));
+                added(frames::addLast, FrameSlicer.rows(last, last.firstPosition(), position));
             }
         }
         if (file != null && frames.isEmpty()) {
@@ -121,7 +121,7 @@ final class BoundaryLog {
         for (Frame frame : frames) {
             if (frame.endPosition() > position) {
                 int first = Math.max(position, frame.firstPosition());
-                again.add(FrameCut.rows(frame, first, frame.endPosition()));
+                again.add(FrameSlicer.rows(frame, first, frame.endPosition()));
             }
         }
         return again.done();
@@ -165,10 +165,10 @@ final class BoundaryLog {
             }
             removed(frames.removeFirst());
             int cut = next.firstPosition() + rows;
-            taken.add(FrameCut.rows(next, next.firstPosition(), cut));
+            taken.add(FrameSlicer.rows(next, next.firstPosition(), cut));
             room -= rows * rowBytes;
             if (cut < next.endPosition()) {
-                added(frames::addFirst, FrameCut.rows(next, cut, next.endPosition()));
+                added(frames::addFirst, FrameSlicer.rows(next, cut, next.endPosition()));
             }
         }
         return taken;

@@ -13,11 +13,11 @@ final class LogBudget {
     private static final Comparator<BoundaryLog> GIVES_LAST_TO_FIRST =
             Comparator.comparing(BoundaryLog::rests).thenComparingLong(BoundaryLog::bytes);
 
-    private final LogRoom room;
+    private final LogStorage room;
     private final List<BoundaryLog> logs = new ArrayList<>();
     private long bytes;
 
-    LogBudget(LogRoom room) {
+    LogBudget(LogStorage room) {
         this.room = room;
     }
 

@@ -22,14 +22,14 @@ final class LogDisk {
 
     private static final Logger LOG = LoggerFactory.getLogger(LogDisk.class);
 
-    private final PageFile.Maker files;
+    private final PageFile.Factory files;
     private final Executor writer;
     private final int pageBytes;
     private final AtomicInteger freePages;
     private final AtomicInteger waiting = new AtomicInteger();
     private final AtomicBoolean failed = new AtomicBoolean();
 
-    LogDisk(PageFile.Maker files, Executor writer, int pageBytes, long capacityBytes) {
+    LogDisk(PageFile.Factory files, Executor writer, int pageBytes, long capacityBytes) {
         this.files = files;
         this.writer = writer;
         this.pageBytes = pageBytes;

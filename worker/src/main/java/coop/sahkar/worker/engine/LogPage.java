@@ -36,7 +36,7 @@ final class LogPage {
      * @param slot its place in the file, in pages
      */
     LogPage(List<Frame> frames, int slot) {
-        Frame joined = FrameCut.join(frames, 0, false, 0);
+        Frame joined = FrameSlicer.join(frames, 0, false, 0);
         this.slot = slot;
         this.end = joined.endPosition();
         this.drafts = frames.getLast().drafts();
@@ -115,7 +115,7 @@ final class LogPage {
     /** Its positions from {@code position} on; {@code hidden} are those of the whole page. */
     Frame frame(int position, ByteBuffer hidden) {
         Frame whole = withHidden(rows, hidden);
-        return FrameCut.rows(whole, Math.max(position, firstPosition()), end);
+        return FrameSlicer.rows(whole, Math.max(position, firstPosition()), end);
     }
 
     static long checksum(ByteBuffer bytes) {

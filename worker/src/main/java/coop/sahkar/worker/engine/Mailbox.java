@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
 final class Mailbox {
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition filled = lock.newCondition();
-    private final ArrayDeque<Inbound> waiting = new ArrayDeque<>();
+    private final ArrayDeque<EngineEvent> waiting = new ArrayDeque<>();
     private final int mostMessages;
     private final int mostRows;
     private int rows;
@@ -29,7 +29,7 @@ final class Mailbox {
     }
 
     /** What became of something that was put in. */
-    enum Offer {
+    enum OfferResult {
         /** It lies in the mailbox. */
         TAKEN,
         /** There is no room now. */
@@ -39,26 +39,26 @@ final class Mailbox {
     }
 
     /** Puts work in, if there is room for it. Into an empty mailbox everything goes. */
-    Offer offer(Inbound inbound) {
+    OfferResult offer(EngineEvent inbound) {
         int more = rowsOf(inbound);
         lock.lock();
         try {
             if (closed) {
-                return Offer.CLOSED;
+                return OfferResult.CLOSED;
             }
             boolean tooManyRows = more > 0 && rows + backlogRows > 0 && roomFor() < more;
             if (waiting.size() >= mostMessages || tooManyRows) {
-                return Offer.FULL;
+                return OfferResult.FULL;
             }
             add(inbound, more);
-            return Offer.TAKEN;
+            return OfferResult.TAKEN;
         } finally {
             lock.unlock();
         }
     }
 
     /** Puts in what must not be refused. */
-    void put(Inbound inbound) {
+    void put(EngineEvent inbound) {
         lock.lock();
         try {
             if (!closed) {
@@ -75,7 +75,7 @@ final class Mailbox {
      * @param backlog rows the engine has taken out before and not computed
      * @param waitNanos how long to wait at most; 0 is not at all
      */
-    List<Inbound> take(int backlog, long waitNanos) throws InterruptedException {
+    List<EngineEvent> take(int backlog, long waitNanos) throws InterruptedException {
         lock.lock();
         try {
             backlogRows = backlog;
@@ -110,7 +110,7 @@ final class Mailbox {
     }
 
     /** What waits, if it is one thing only; it stays. */
-    @Nullable Inbound only() {
+    @Nullable EngineEvent only() {
         lock.lock();
         try {
             return waiting.size() == 1 ? waiting.peekFirst() : null;
@@ -120,10 +120,10 @@ final class Mailbox {
     }
 
     /** Takes the first thing that waits, to be computed at once; there is one. */
-    Inbound takeFirst() {
+    EngineEvent takeFirst() {
         lock.lock();
         try {
-            Inbound first = waiting.removeFirst();
+            EngineEvent first = waiting.removeFirst();
             rows -= rowsOf(first);
             empty = waiting.isEmpty();
             return first;
@@ -133,7 +133,7 @@ final class Mailbox {
     }
 
     /** Refuses everything from here on and hands out what still waits. */
-    List<Inbound> close() {
+    List<EngineEvent> close() {
         lock.lock();
         try {
             closed = true;
@@ -158,15 +158,15 @@ final class Mailbox {
         return mostRows - rows - backlogRows;
     }
 
-    private void add(Inbound inbound, int more) {
+    private void add(EngineEvent inbound, int more) {
         waiting.addLast(inbound);
         rows += more;
         empty = false;
         filled.signal();
     }
 
-    private List<Inbound> takeAll() {
-        List<Inbound> all = new ArrayList<>(waiting);
+    private List<EngineEvent> takeAll() {
+        List<EngineEvent> all = new ArrayList<>(waiting);
         waiting.clear();
         empty = true;
         backlogRows += rows;
@@ -174,8 +174,8 @@ final class Mailbox {
         return all;
     }
 
-    private static int rowsOf(Inbound inbound) {
-        if (inbound instanceof Inbound.FromPeer(StageMessage.Frames(var frames), long _)) {
+    private static int rowsOf(EngineEvent inbound) {
+        if (inbound instanceof EngineEvent.FromPeer(StageMessage.Frames(var frames), long _)) {
             return frames.stream().mapToInt(frame -> frame.tokens().length).sum();
         }
         return 0;

@@ -20,7 +20,7 @@ interface PageFile {
 
     /** Makes files. */
     @FunctionalInterface
-    interface Maker {
+    interface Factory {
         PageFile make() throws IOException;
     }
 }

@@ -52,7 +52,7 @@ final class ReplayFrames {
                 join();
                 continue;
             }
-            Frame part = FrameCut.rows(more, first, cut);
+            Frame part = FrameSlicer.rows(more, first, cut);
             joined.add(part);
             rows += cut - first;
             bytes += part.hidden().remaining();
@@ -86,7 +86,8 @@ final class ReplayFrames {
 
     private void join() {
         boolean last = joined.getLast().endPosition() == end;
-        again.add(FrameCut.join(joined, epoch, last && wantsLast, last && wantsLast ? drafts : 0));
+        again.add(
+                FrameSlicer.join(joined, epoch, last && wantsLast, last && wantsLast ? drafts : 0));
         joined.clear();
         rows = 0;
     }

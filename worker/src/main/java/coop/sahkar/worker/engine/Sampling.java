@@ -43,7 +43,7 @@ public record Sampling(
         int grammarFrom,
         boolean embedding,
         Forced forced,
-        Ends ends,
+        Stop ends,
         Extended extended) {
     /**
      * Further samplers; {@code ExtendedSamplingMessage} defines each parameter.
@@ -97,8 +97,8 @@ public record Sampling(
      * @param tokens those that do, perhaps beside the model's own
      * @param least so many tokens come before one of them may
      */
-    public record Ends(List<Integer> tokens, int least) {
-        static final Ends OWN = new Ends(List.of(), 0);
+    public record Stop(List<Integer> tokens, int least) {
+        static final Stop OWN = new Stop(List.of(), 0);
     }
 
     /** Whether an answer may not end with the token at a position. */
@@ -140,7 +140,7 @@ public record Sampling(
                 grammarFrom,
                 embedding,
                 Forced.NONE,
-                Ends.OWN,
+                Stop.OWN,
                 Extended.OFF);
     }
 

@@ -12,7 +12,7 @@ final class SessionKv {
 
     private final Stage stage;
     private int sequence;
-    private @Nullable ParkedKv parked;
+    private @Nullable OffloadedKv parked;
 
     /** In a sequence that is empty. */
     SessionKv(Stage stage, int sequence) {
@@ -31,7 +31,7 @@ final class SessionKv {
     }
 
     /** What is outside the cache; null while it is in it. */
-    @Nullable ParkedKv parked() {
+    @Nullable OffloadedKv parked() {
         return parked;
     }
 
@@ -74,7 +74,7 @@ final class SessionKv {
      * @return false if there is no room for it, or no going back so far; it is lost then
      */
     boolean restore(int positions) {
-        ParkedKv kept = parked;
+        OffloadedKv kept = parked;
         if (kept == null) {
             return true;
         }

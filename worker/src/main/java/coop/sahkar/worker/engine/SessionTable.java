@@ -22,13 +22,13 @@ final class SessionTable {
     private final StageShape shape;
     private final EngineLimits limits;
     private final LogBudget logBudget;
-    private final StageMeter meter;
+    private final StageMetrics meter;
     private final Map<SessionId, StageSession> sessions = new LinkedHashMap<>();
-    private final RestingSessions resting = new RestingSessions();
+    private final PrefixCache resting = new PrefixCache();
     private final BitSet sequences = new BitSet();
     private int reserved;
 
-    SessionTable(Stage stage, EngineLimits limits, LogRoom logs, StageMeter meter) {
+    SessionTable(Stage stage, EngineLimits limits, LogStorage logs, StageMetrics meter) {
         this.stage = stage;
         this.shape = stage.shape();
         this.limits = limits;
@@ -97,16 +97,16 @@ final class SessionTable {
      * What of another session here, of the same caller, a new one begins with; null for nothing. On
      * a session's very first route nothing can be: its stages would not say what they hold.
      */
-    @Nullable Beginning beginning(GenerationStart start) {
+    @Nullable SharedPrefix beginning(GenerationStart start) {
         Ticket ticket = start.ticket().ticket();
         int most = start.prompt().length + start.committed().length - 1;
-        Beginning best = null;
+        SharedPrefix best = null;
         for (StageSession other : ticket.epoch() > 1 ? everything() : List.<StageSession>of()) {
             PastTurn past = mayShare(other.ticket(), ticket) ? other.past() : null;
             int common =
                     past == null ? 0 : Math.min(most, Math.min(other.sure(), past.common(start)));
-            if (common >= (best == null ? Beginning.LEAST_POSITIONS : best.positions())) {
-                best = new Beginning(other.id(), other.epoch(), common);
+            if (common >= (best == null ? SharedPrefix.LEAST_POSITIONS : best.positions())) {
+                best = new SharedPrefix(other.id(), other.epoch(), common);
             }
         }
         return best;
@@ -119,7 +119,7 @@ final class SessionTable {
 
     /** Gives a new session what it has in common with another, if that is still here. */
     private void begin(StageSession session) {
-        Beginning beginning = session.keep().beginning();
+        SharedPrefix beginning = session.keep().beginning();
         if (beginning == null || !session.renewed()) {
             return;
         }

@@ -34,7 +34,7 @@ public interface Stage extends AutoCloseable {
      *     unknown and the caller must truncate or release them
      * @throws StageLostException if it will refuse all others, too
      */
-    void compute(Rows rows) throws StageException;
+    void compute(BatchInput rows) throws StageException;
 
     /** Whether there is any use in {@link #anticipate}. */
     default boolean anticipates() {
@@ -55,7 +55,7 @@ public interface Stage extends AutoCloseable {
      * @return whether the row was computed; if not, all is as it was
      * @throws StageException if the library refuses the row that came, as in {@link #compute}
      */
-    default boolean anticipate(int sequence, Predicate<Rows> source, LongConsumer made)
+    default boolean anticipate(int sequence, Predicate<BatchInput> source, LongConsumer made)
             throws StageException {
         return false;
     }
@@ -74,7 +74,7 @@ public interface Stage extends AutoCloseable {
 
     /**
      * The hidden state of such a row behind the output norm, {@code width} F32; the batch must have
-     * wanted it ({@link Rows#wantNormed}). Valid until the next call. Tail only.
+     * wanted it ({@link BatchInput#wantNormed}). Valid until the next call. Tail only.
      *
      * @throws IllegalStateException if it was not to be had
      */
@@ -104,7 +104,7 @@ public interface Stage extends AutoCloseable {
      * @return null if it holds nothing, would take more than {@code mostBytes}, or cannot leave: it
      *     stays as it was
      */
-    @Nullable ParkedKv park(int sequence, long mostBytes);
+    @Nullable OffloadedKv park(int sequence, long mostBytes);
 
     /**
      * Puts KV of this stage back into {@code sequence}, which must be empty; what was parked stays
@@ -112,7 +112,7 @@ public interface Stage extends AutoCloseable {
      *
      * @return false if the cache has no room for it in one piece: the sequence is empty then
      */
-    boolean unpark(ParkedKv parked, int sequence);
+    boolean unpark(OffloadedKv parked, int sequence);
 
     /**
      * How the pieces of parked KV are written. A stage can read what another of the same model,
@@ -128,7 +128,7 @@ public interface Stage extends AutoCloseable {
      * @param pieces all of its bytes, in order
      * @return null if the pieces are not what they should be
      */
-    @Nullable ParkedKv adopt(int positions, List<ByteBuffer> pieces);
+    @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces);
 
     /** Opens a sampler over this stage's vocabulary. Tail only. */
     TokenSampler sampler(Sampling sampling);

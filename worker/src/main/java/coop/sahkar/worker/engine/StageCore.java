@@ -8,20 +8,20 @@ import coop.sahkar.worker.engine.StageMessage.Close;
 import coop.sahkar.worker.engine.StageMessage.Failed;
 import coop.sahkar.worker.engine.StageMessage.Frame;
 import coop.sahkar.worker.engine.StageMessage.Frames;
-import coop.sahkar.worker.engine.StageMessage.KvPart;
-import coop.sahkar.worker.engine.StageMessage.KvWanted;
+import coop.sahkar.worker.engine.StageMessage.KvChunk;
+import coop.sahkar.worker.engine.StageMessage.KvRequest;
 import coop.sahkar.worker.engine.StageMessage.Leaving;
-import coop.sahkar.worker.engine.StageMessage.NeedFrom;
 import coop.sahkar.worker.engine.StageMessage.Open;
 import coop.sahkar.worker.engine.StageMessage.Probe;
-import coop.sahkar.worker.engine.StageMessage.ProbeAnswer;
+import coop.sahkar.worker.engine.StageMessage.ProbeResponse;
 import coop.sahkar.worker.engine.StageMessage.Progress;
+import coop.sahkar.worker.engine.StageMessage.ResendRequest;
 import coop.sahkar.worker.engine.StageMessage.Token;
 import coop.sahkar.worker.engine.StageMessage.Tokens;
 import coop.sahkar.worker.head.Chunk;
 import coop.sahkar.worker.head.GenerationStart;
 import coop.sahkar.worker.head.HeadGeneration;
-import coop.sahkar.worker.head.Reroute;
+import coop.sahkar.worker.head.RerouteResult;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -39,19 +39,19 @@ final class StageCore {
     private final StageShape shape;
     private final EngineLimits limits;
     private final LongSupplier nanoClock;
-    private final StageMeter meter;
+    private final StageMetrics meter;
     private final Outbox outbox;
     private final SessionTable table;
-    private final BatchRun batches;
-    private final HeadDesk heads;
+    private final BatchScheduler batches;
+    private final GenerationManager heads;
     private final Admission admission;
-    private final BatchWork work;
-    private final Replay replay;
-    private final HeadRepairs repairs;
-    private final SessionEnds ends;
-    private final KvGiving giving;
-    private final KvTaking taking;
-    private final HandOver handOver;
+    private final BatchExecutor work;
+    private final ReplayHandler replay;
+    private final RouteRepairer repairs;
+    private final SessionCloser ends;
+    private final KvTransferSender giving;
+    private final KvTransferReceiver taking;
+    private final MigrationRequester handOver;
 
     /**
      * @param nanoClock the clock of timeouts and timestamps
@@ -59,15 +59,15 @@ final class StageCore {
      */
     StageCore(
             LoadedStage loaded,
-            Rows rows,
+            BatchInput rows,
             Links links,
             EngineLimits limits,
-            LogRoom logs,
+            LogStorage logs,
             BatchPolicy wanted,
-            StageMeter meter,
+            StageMetrics meter,
             LongSupplier nanoClock,
             LongSupplier hardwareClock,
-            HeadRepairs.RouteQuestion routes) {
+            RouteRepairer.RouteRequester routes) {
         Stage stage = loaded.stage();
         // To be rid of a wrong guess such a stage would compute everything again.
         BatchPolicy policy = stage.recurrent() ? wanted.withDrafts(0) : wanted;
@@ -77,29 +77,29 @@ final class StageCore {
         this.meter = meter;
         this.outbox = new Outbox(links);
         this.table = new SessionTable(stage, limits, logs, meter);
-        this.batches = new BatchRun(stage, policy, rows, hardwareClock);
+        this.batches = new BatchScheduler(stage, policy, rows, hardwareClock);
         this.admission = new Admission(table, shape, limits);
-        this.replay = new Replay(outbox, meter, limits, policy);
-        this.heads = new HeadDesk(loaded.vocabulary(), policy, limits);
+        this.replay = new ReplayHandler(outbox, meter, limits, policy);
+        this.heads = new GenerationManager(loaded.vocabulary(), policy, limits);
         this.work =
-                new BatchWork(
+                new BatchExecutor(
                         stage,
                         rows,
                         table,
                         batches,
-                        new Delivery(stage, outbox),
+                        new BatchOutputSender(stage, outbox),
                         heads,
                         meter,
                         nanoClock,
                         hardwareClock,
                         this::accept,
                         this::refused);
-        this.giving = new KvGiving(table, batches, outbox, stage, limits);
-        this.taking = new KvTaking(table, stage, outbox, replay, meter, limits);
-        this.ends = new SessionEnds(table, batches, outbox, heads, admission, giving, nanoClock);
-        this.handOver = new HandOver(table, outbox, heads);
+        this.giving = new KvTransferSender(table, batches, outbox, stage, limits);
+        this.taking = new KvTransferReceiver(table, stage, outbox, replay, meter, limits);
+        this.ends = new SessionCloser(table, batches, outbox, heads, admission, giving, nanoClock);
+        this.handOver = new MigrationRequester(table, outbox, heads);
         this.repairs =
-                new HeadRepairs(
+                new RouteRepairer(
                         table,
                         batches,
                         outbox,
@@ -118,7 +118,7 @@ final class StageCore {
                     frames.forEach(frame -> onFrame(frame, arrivedNanos));
             case Tokens(List<Token> tokens) -> onTokens(tokens, arrivedNanos);
             case Progress progress -> ifKnown(progress, s -> onProgress(s, progress, arrivedNanos));
-            case NeedFrom need -> // no sign of life: who asks may itself have been left behind
+            case ResendRequest need -> // no sign of life: who asks may itself have been left behind
                     ifKnown(need, s -> resend(s, need.position(), nanoClock.getAsLong()));
             case Close close -> ends.closed(close);
             case Failed failed -> ifKnown(failed, s -> onFailed(s, failed));
@@ -127,9 +127,9 @@ final class StageCore {
                             leaving,
                             s -> repairs.leaves(s, leaving.workerId(), nanoClock.getAsLong()));
             case Probe probe -> onProbe(probe);
-            case ProbeAnswer answer -> ifKnown(answer, s -> repairs.probeAnswered(s, answer));
-            case KvWanted wanted -> giving.wanted(wanted, nanoClock.getAsLong());
-            case KvPart part -> ifKnown(part, s -> taking.came(s, part, nanoClock.getAsLong()));
+            case ProbeResponse answer -> ifKnown(answer, s -> repairs.probeAnswered(s, answer));
+            case KvRequest wanted -> giving.wanted(wanted, nanoClock.getAsLong());
+            case KvChunk part -> ifKnown(part, s -> taking.came(s, part, nanoClock.getAsLong()));
         }
     }
 
@@ -137,13 +137,13 @@ final class StageCore {
     void start(GenerationStart wanted) {
         Ticket ticket = wanted.ticket().ticket();
         StageSession known = table.known(ticket.session());
-        GenerationStart start = HeadDesk.goingOn(wanted, known);
+        GenerationStart start = GenerationManager.goingOn(wanted, known);
         Problem problem = heads.fault(start, shape);
         if (problem == null) {
             problem = known == null ? admission.refusal(ticket, 0) : heads.older(known, ticket);
         }
         if (problem != null) {
-            HeadDesk.refuse(start, problem);
+            GenerationManager.refuse(start, problem);
             return;
         }
         long now = nanoClock.getAsLong();
@@ -156,7 +156,7 @@ final class StageCore {
             openNext(open);
             session.wake();
         } else {
-            HeadDesk.refuse(start, admission.noRoom(ticket));
+            GenerationManager.refuse(start, admission.noRoom(ticket));
             return;
         }
         HeadGeneration generation = heads.generation(start, session.held(), now);
@@ -182,7 +182,7 @@ final class StageCore {
      * lost heads would be told of each other without end.
      */
     void peerLost(String workerId, String reason) {
-        Problem problem = HeadRepairs.lostProblem(workerId, reason);
+        Problem problem = RouteRepairer.lostProblem(workerId, reason);
         long now = nanoClock.getAsLong();
         for (StageSession session : table.all()) {
             taking.lost(session, workerId, now);
@@ -201,7 +201,7 @@ final class StageCore {
     }
 
     /** What asking for another route came to. */
-    void rerouted(SessionId id, Reroute answer) {
+    void rerouted(SessionId id, RerouteResult answer) {
         StageSession session = table.find(id);
         if (session != null) {
             repairs.answered(session, answer, nanoClock.getAsLong());
@@ -239,7 +239,7 @@ final class StageCore {
         table.expire(now);
         handOver.look(now);
         for (StageSession session : table.all()) {
-            KvGift gift = session.gift();
+            OutgoingKvTransfer gift = session.gift();
             if (gift != null) {
                 giving.look(session, gift, now);
                 continue;
@@ -255,7 +255,7 @@ final class StageCore {
             } else if (now - session.activeNanos() > idleNanos
                     || session.abandoned(now, limits.stretch(ORPHAN_NANOS))) {
                 ends.end(session, null, 0);
-            } else if (session.asked() != SessionRules.NOTHING_ASKED) {
+            } else if (session.asked() != FrameRules.NOTHING_ASKED) {
                 replay.ask(session, session.asked(), now);
             }
         }
@@ -284,7 +284,7 @@ final class StageCore {
     }
 
     /** How batches are computed. */
-    BatchWork work() {
+    BatchExecutor work() {
         return work;
     }
 
@@ -362,19 +362,19 @@ final class StageCore {
             return;
         }
         session.touch(arrivedNanos);
-        Problem problem = HiddenStates.problem(frame, shape, session);
+        Problem problem = FrameTensors.problem(frame, shape, session);
         if (problem != null) {
             RouteStage sender = session.ticket().stages().get(session.index() - 1);
             ends.fail(session, problem, sender.workerId(), null);
             return;
         }
-        switch (SessionRules.onFrame(
+        switch (FrameRules.onFrame(
                 session.epoch(),
                 session.end(),
                 session.asked(),
                 frame.epoch(),
                 frame.firstPosition())) {
-            case SessionRules.Compute _ -> {
+            case FrameRules.Compute _ -> {
                 int fits = session.drafts().wrongFrom(frame);
                 if (fits == frame.firstPosition() && session.accept(frame, arrivedNanos)) {
                     batches.ready(session);
@@ -383,10 +383,10 @@ final class StageCore {
                     replay.ask(session, lacking, nanoClock.getAsLong());
                 }
             }
-            case SessionRules.AskFrom(int position) ->
+            case FrameRules.RequestFrom(int position) ->
                     replay.ask(session, position, nanoClock.getAsLong());
-            case SessionRules.Wait _ -> meter.waited.incrementAndGet();
-            case SessionRules.Stale _ -> meter.dropped.incrementAndGet();
+            case FrameRules.Wait _ -> meter.waited.incrementAndGet();
+            case FrameRules.Stale _ -> meter.dropped.incrementAndGet();
         }
     }
 
@@ -432,11 +432,11 @@ final class StageCore {
 
     private void onProbe(Probe probe) {
         Ticket ticket = probe.ticket().ticket();
-        ProbeAnswer answer = HeadRepairs.answer(probe, table.find(ticket.session()), meter);
+        ProbeResponse answer = RouteRepairer.answer(probe, table.find(ticket.session()), meter);
         outbox.send(ticket.head(), answer);
     }
 
-    private void ifKnown(StageMessage.OfSession message, Consumer<StageSession> what) {
+    private void ifKnown(StageMessage.SessionMessage message, Consumer<StageSession> what) {
         StageSession session = known(message.session(), message.epoch());
         if (session != null) {
             what.accept(session);
@@ -471,7 +471,7 @@ final class StageCore {
         for (Chunk next = generation.next(drafts, arrivedNanos);
                 next != null;
                 next = generation.next(drafts, arrivedNanos)) {
-            if (session.accept(HeadDesk.frame(session, next), arrivedNanos)) {
+            if (session.accept(GenerationManager.frame(session, next), arrivedNanos)) {
                 batches.ready(session);
             } else { // drafts that this stage had no room for, or more had to be forgotten
                 generation.rewind(session.end());
@@ -479,9 +479,9 @@ final class StageCore {
         }
     }
 
-    private void refused(Slice slice, Exception why) {
+    private void refused(BatchSlice slice, Exception why) {
         StageSession session = slice.session();
-        ends.fail(session, Delivery.refusal(slice, why), session.self().workerId(), null);
+        ends.fail(session, BatchOutputSender.refusal(slice, why), session.self().workerId(), null);
     }
 
     /** Goes over to a newer route that a coordinator has opened here; false without room. */

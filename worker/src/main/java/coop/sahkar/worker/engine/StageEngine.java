@@ -3,7 +3,7 @@ package coop.sahkar.worker.engine;
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.head.GenerationStart;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RouteProvider;
 import java.lang.foreign.Arena;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -48,18 +48,18 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     private final StageFactory factory;
     private final Links links;
     private final EngineLimits limits;
-    private final LogRoom logs;
+    private final LogStorage logs;
     private final BatchPolicy policy;
     private final EngineListener listener;
 
-    private final StageMeter meter;
-    private final Rhythm rhythm = new Rhythm();
+    private final StageMetrics meter;
+    private final SpinWaitPolicy rhythm = new SpinWaitPolicy();
     private final CompletableFuture<StageShape> shape = new CompletableFuture<>();
     private final CompletableFuture<@Nullable Vocabulary> vocabulary = new CompletableFuture<>();
     private final Thread thread;
 
     /** Out of the mailbox and not looked at yet. The engine's thread only. */
-    private final ArrayDeque<Inbound> taken = new ArrayDeque<>();
+    private final ArrayDeque<EngineEvent> taken = new ArrayDeque<>();
 
     /** Whether it has waited awake for the message that it looks for. The engine's thread only. */
     private boolean awake;
@@ -85,10 +85,10 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
             StageFactory factory,
             Links links,
             EngineLimits limits,
-            LogRoom logs,
+            LogStorage logs,
             BatchPolicy policy,
             EngineListener listener,
-            Rerouting rerouting,
+            RouteProvider rerouting,
             Time time) {
         super(limits, rerouting);
         this.time = time;
@@ -96,7 +96,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         this.factory = factory;
         this.links = links;
         this.limits = limits.withTimeoutFactor(time.timeoutFactor());
-        this.meter = new StageMeter(this.limits);
+        this.meter = new StageMetrics(this.limits);
         this.logs = logs;
         this.policy = policy;
         this.listener = listener;
@@ -125,7 +125,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     public boolean offer(StageMessage message) {
         long now = time.nanoTime();
         vouch(message, meter, links, now);
-        return switch (mailbox.offer(new Inbound.FromPeer(message, now))) {
+        return switch (mailbox.offer(new EngineEvent.FromPeer(message, now))) {
             case TAKEN -> true;
             case FULL -> false;
             case CLOSED -> {
@@ -153,7 +153,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
      */
     @Override
     public void close() {
-        mailbox.put(new Inbound.Stop());
+        mailbox.put(new EngineEvent.Stop());
         if (thread == Thread.currentThread() || thread.getState() == Thread.State.NEW) {
             return;
         }
@@ -202,7 +202,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
     private void serve(LoadedStage loaded) throws InterruptedException {
         try (Arena arena = Arena.ofConfined()) {
             StageShape size = loaded.stage().shape();
-            Rows rows = new Rows(arena, size.maxRows(), size.width());
+            BatchInput rows = new BatchInput(arena, size.maxRows(), size.width());
             StageCore core =
                     new StageCore(
                             loaded,
@@ -221,7 +221,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                             Problem.Kind.WORKER_LOST,
                             "The worker has stopped serving " + name + ". Try again.");
             try {
-                loop(core, new Foresight(core, loaded.stage(), rows, mailbox));
+                loop(core, new EarlyDecode(core, loaded.stage(), rows, mailbox));
             } finally {
                 failAll(core, stopped);
             }
@@ -237,7 +237,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         }
     }
 
-    private void loop(StageCore core, Foresight foresight) throws InterruptedException {
+    private void loop(StageCore core, EarlyDecode foresight) throws InterruptedException {
         long ticked = HARDWARE.nanoTime();
         while (true) {
             if (!watch(core, foresight) && !takeMail(core)) {
@@ -281,7 +281,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
      *
      * @return whether the next one came and was computed
      */
-    private boolean watch(StageCore core, Foresight foresight) {
+    private boolean watch(StageCore core, EarlyDecode foresight) {
         long began = HARDWARE.nanoTime();
         boolean waits = MAY_WATCH && !core.ready() && core.work().takeLone();
         if (waits) {
@@ -319,7 +319,7 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         for (int turn = 1; mailbox.empty(); turn++) {
             inVain = mailNanos;
             mailNanos = HARDWARE.nanoTime();
-            if (mailNanos - began > Rhythm.MOST_NANOS) {
+            if (mailNanos - began > SpinWaitPolicy.MOST_NANOS) {
                 sleepsFromNow();
                 return false;
             }
@@ -349,17 +349,17 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
         return attentive;
     }
 
-    private boolean accept(StageCore core, Inbound inbound) {
+    private boolean accept(StageCore core, EngineEvent inbound) {
         meter.begins(0, time.nanoTime()); // to bring a long chat back takes a while as well
         try {
             inbound.handTo(core);
         } finally {
             meter.ends();
         }
-        if (inbound instanceof Inbound.Drain) {
+        if (inbound instanceof EngineEvent.Drain) {
             enter(EngineState.DRAINING, "");
         }
-        return !(inbound instanceof Inbound.Stop);
+        return !(inbound instanceof EngineEvent.Stop);
     }
 
     private void refuseTheRest(EngineState end) {
@@ -368,9 +368,9 @@ public final class StageEngine extends EngineInbox implements AutoCloseable {
                         Problem.Kind.WORKER_LOST,
                         "The worker does not serve %s (%s). Try again.".formatted(name, end));
         taken.addAll(mailbox.close());
-        for (Inbound inbound : taken) {
-            if (inbound instanceof Inbound.Start(GenerationStart generation)) {
-                HeadDesk.refuse(generation, problem);
+        for (EngineEvent inbound : taken) {
+            if (inbound instanceof EngineEvent.Start(GenerationStart generation)) {
+                GenerationManager.refuse(generation, problem);
             }
         }
     }

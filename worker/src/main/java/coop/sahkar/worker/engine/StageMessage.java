@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
 public sealed interface StageMessage {
 
     /** A message to one session as it stands on one route. */
-    interface OfSession {
+    interface SessionMessage {
         SessionId session();
 
         /** Number of the route. */
@@ -29,14 +29,14 @@ public sealed interface StageMessage {
             case Tokens(List<Token> tokens) -> tokens.size() == 1;
             case Open _,
                     Progress _,
-                    NeedFrom _,
+                    ResendRequest _,
                     Close _,
                     Failed _,
                     Leaving _,
-                    KvWanted _,
-                    KvPart _,
+                    KvRequest _,
+                    KvChunk _,
                     Probe _,
-                    ProbeAnswer _ ->
+                    ProbeResponse _ ->
                     false;
         };
     }
@@ -55,17 +55,17 @@ public sealed interface StageMessage {
             SealedTicket ticket,
             int stage,
             Sampling sampling,
-            Keep keep,
+            CachedPrefix keep,
             @Nullable SealedTicket before)
             implements StageMessage {
         /** Opens a session of which nothing can be had from a worker that leaves. */
-        public Open(SealedTicket ticket, int stage, Sampling sampling, Keep keep) {
+        public Open(SealedTicket ticket, int stage, Sampling sampling, CachedPrefix keep) {
             this(ticket, stage, sampling, keep, null);
         }
 
         /** Opens a session of which nothing is held anywhere. */
         public Open(SealedTicket ticket, int stage, Sampling sampling) {
-            this(ticket, stage, sampling, Keep.NOTHING);
+            this(ticket, stage, sampling, CachedPrefix.NOTHING);
         }
 
         /** The same for the stage behind. */
@@ -198,7 +198,7 @@ public sealed interface StageMessage {
             int epoch,
             int position,
             int token,
-            List<TokenChance> chances,
+            List<TokenLogprob> chances,
             List<Float> embedding,
             int computedMicros) {
         public Token {
@@ -218,15 +218,15 @@ public sealed interface StageMessage {
      * @param position how many positions the tail holds
      */
     record Progress(SessionId session, int epoch, int position)
-            implements StageMessage, OfSession {}
+            implements StageMessage, SessionMessage {}
 
     /**
      * To the stage before: send again from {@code position} on.
      *
      * @param position the first one lacking
      */
-    record NeedFrom(SessionId session, int epoch, int position)
-            implements StageMessage, OfSession {}
+    record ResendRequest(SessionId session, int epoch, int position)
+            implements StageMessage, SessionMessage {}
 
     /**
      * To a stage: the session's generation is over.
@@ -252,7 +252,7 @@ public sealed interface StageMessage {
      * To the head: the stage at a worker is about to leave; it works until the session has gone.
      */
     record Leaving(SessionId session, int epoch, String workerId)
-            implements StageMessage, OfSession {}
+            implements StageMessage, SessionMessage {}
 
     /**
      * To the worker whose place the sender takes in a route: send me what you hold of the session.
@@ -265,7 +265,7 @@ public sealed interface StageMessage {
      * @param format what {@link Stage#kvFormat} says at the sender
      * @param offset first byte of the portion that is wanted now
      */
-    record KvWanted(
+    record KvRequest(
             String leaver,
             SealedTicket ticket,
             int stage,
@@ -288,7 +288,7 @@ public sealed interface StageMessage {
      * @param part the piece, read-only
      */
     @SuppressWarnings("ArrayRecordComponent")
-    record KvPart(
+    record KvChunk(
             SessionId session,
             int epoch,
             String workerId,
@@ -297,11 +297,11 @@ public sealed interface StageMessage {
             long offset,
             int[] tokens,
             ByteBuffer part)
-            implements StageMessage, OfSession {
+            implements StageMessage, SessionMessage {
 
         /** There is nothing to be had. */
-        public static KvPart none(SessionId session, int epoch, String workerId) {
-            return new KvPart(
+        public static KvChunk none(SessionId session, int epoch, String workerId) {
+            return new KvChunk(
                     session, epoch, workerId, 0, 0, 0, new int[0], ByteBuffer.allocate(0));
         }
     }
@@ -312,7 +312,7 @@ public sealed interface StageMessage {
      * @param workerId the worker at fault
      */
     record Failed(SessionId session, int epoch, Problem problem, String workerId)
-            implements StageMessage, OfSession {}
+            implements StageMessage, SessionMessage {}
 
     /**
      * From the head to a stage of a route that has fallen silent: are you there, and how far?
@@ -337,7 +337,7 @@ public sealed interface StageMessage {
      * @param usualMicros what such a batch takes there as a rule; 0 when not known
      * @param computing whether the stage is in the midst of a batch, and says only that it is there
      */
-    record ProbeAnswer(
+    record ProbeResponse(
             SessionId session,
             int epoch,
             int stage,
@@ -350,10 +350,10 @@ public sealed interface StageMessage {
             int batchMicros,
             int usualMicros,
             boolean computing)
-            implements StageMessage, OfSession {
+            implements StageMessage, SessionMessage {
 
         /** Of a stage that can be asked. */
-        public ProbeAnswer(
+        public ProbeResponse(
                 SessionId session,
                 int epoch,
                 int stage,
@@ -383,10 +383,10 @@ public sealed interface StageMessage {
         /**
          * Of one that computes. A head that does not know such answers sees nothing amiss in it.
          */
-        static ProbeAnswer computing(Probe probe) {
+        static ProbeResponse computing(Probe probe) {
             Ticket ticket = probe.ticket().ticket();
             int all = ticket.maxPositions();
-            return new ProbeAnswer(
+            return new ProbeResponse(
                     ticket.session(),
                     ticket.epoch(),
                     probe.stage(),

@@ -21,38 +21,38 @@ import org.jspecify.annotations.Nullable;
 final class StageSession {
     private final SessionKv kv;
     private final @Nullable BoundaryLog log;
-    private final WaitingFrames waiting = new WaitingFrames();
+    private final FrameQueue waiting = new FrameQueue();
 
     private SealedTicket sealed;
     private int index;
     private Sampling sampling;
-    private Keep keep;
+    private CachedPrefix keep;
     private @Nullable HeadGeneration generation;
     private @Nullable PastTurn past;
-    private final TailTokens tokens;
+    private final TokenHistory tokens;
     private int held;
     private int end;
 
     /** The last positions in the KV, if they are guesses. */
-    private Drafts drafts = Drafts.NONE;
+    private UnverifiedDrafts drafts = UnverifiedDrafts.NONE;
 
     /** Positions that this stage, or the one in its place before, has computed at some time. */
     private int reached;
 
-    private int asked = SessionRules.NOTHING_ASKED;
+    private int asked = FrameRules.NOTHING_ASKED;
     private long askedNanos;
     private long activeNanos;
 
-    private final Behind behind;
-    private final RouteLosses losses = new RouteLosses();
+    private final DownstreamState behind;
+    private final LostPeers losses = new LostPeers();
     private boolean resting;
     private long restUntilNanos;
-    private @Nullable KvArrival arrival;
-    private @Nullable KvGift gift;
+    private @Nullable IncomingKvTransfer arrival;
+    private @Nullable OutgoingKvTransfer gift;
 
     StageSession(Stage stage, int sequence, @Nullable BoundaryLog log, Open open, long nowNanos) {
         this.kv = new SessionKv(stage, sequence);
-        this.tokens = new TailTokens(stage);
+        this.tokens = new TokenHistory(stage);
         this.log = log;
         this.sealed = open.ticket();
         this.index = open.stage();
@@ -60,7 +60,7 @@ final class StageSession {
         this.keep = open.keep();
         this.reached = keep.most();
         this.activeNanos = nowNanos;
-        this.behind = new Behind(renewed());
+        this.behind = new DownstreamState(renewed());
     }
 
     /** Makes it the head's session of a generation. */
@@ -80,7 +80,7 @@ final class StageSession {
     }
 
     /** What a stage may keep of it, as was said when its route was opened. */
-    Keep keep() {
+    CachedPrefix keep() {
         return keep;
     }
 
@@ -90,7 +90,7 @@ final class StageSession {
         tokens.closeSampler();
         past = past();
         generation = null;
-        asked = SessionRules.NOTHING_ASKED;
+        asked = FrameRules.NOTHING_ASKED;
         rest(true);
         restUntilNanos = untilNanos;
     }
@@ -135,18 +135,18 @@ final class StageSession {
         sampling = open.sampling();
         keep = open.keep();
         rest(false);
-        asked = SessionRules.NOTHING_ASKED;
+        asked = FrameRules.NOTHING_ASKED;
         behind.ask();
         losses.clear();
         truncate(Math.min(kept, Math.min(held, newer.ticket().maxPositions())));
     }
 
     /** Its KV is on its way here, or is so no more. */
-    void awaits(@Nullable KvArrival nowArrival) {
+    void awaits(@Nullable IncomingKvTransfer nowArrival) {
         arrival = nowArrival;
     }
 
-    @Nullable KvArrival arrival() {
+    @Nullable IncomingKvTransfer arrival() {
         return arrival;
     }
 
@@ -160,7 +160,7 @@ final class StageSession {
         arrival = null;
         held = positions;
         end = positions;
-        drafts = Drafts.NONE;
+        drafts = UnverifiedDrafts.NONE;
         if (downstream() == null) {
             tokens.are(itsTokens);
         } else {
@@ -172,14 +172,14 @@ final class StageSession {
     }
 
     /** It goes on elsewhere: what it holds is somebody else's. */
-    void give(KvGift nowGift) {
+    void give(OutgoingKvTransfer nowGift) {
         dropDrafts();
         tokens.closeSampler();
         gift = nowGift;
     }
 
     /** What becomes of its KV when it goes on elsewhere; null as long as it is here. */
-    @Nullable KvGift gift() {
+    @Nullable OutgoingKvTransfer gift() {
         return gift;
     }
 
@@ -194,7 +194,7 @@ final class StageSession {
     }
 
     /** What the stage behind holds; of no meaning at the tail. */
-    Behind behind() {
+    DownstreamState behind() {
         return behind;
     }
 
@@ -282,7 +282,7 @@ final class StageSession {
 
     /** Whether a worker's loss ends the session here. */
     boolean needs(String workerId) {
-        return RouteLosses.matters(ticket(), index, workerId);
+        return LostPeers.matters(ticket(), index, workerId);
     }
 
     @Nullable HeadGeneration generation() {
@@ -323,7 +323,7 @@ final class StageSession {
     }
 
     /** The guesses at the end of what is here, computed or not. */
-    Drafts drafts() {
+    UnverifiedDrafts drafts() {
         return waiting.isEmpty() ? drafts : waiting.drafts();
     }
 
@@ -334,7 +334,7 @@ final class StageSession {
     private void dropDrafts() {
         dropWaiting(held);
         truncate(sure());
-        drafts = Drafts.NONE;
+        drafts = UnverifiedDrafts.NONE;
     }
 
     void touch(long nowNanos) {
@@ -364,8 +364,8 @@ final class StageSession {
         if (end < frame.firstPosition()) {
             return false;
         }
-        asked = SessionRules.NOTHING_ASKED;
-        drafts = Drafts.NONE;
+        asked = FrameRules.NOTHING_ASKED;
+        drafts = UnverifiedDrafts.NONE;
         waiting.add(frame, arrivedNanos);
         end = frame.endPosition();
         return true;
@@ -389,7 +389,7 @@ final class StageSession {
      * frames behind it wait for the next batch: a prompt's chunks are to follow each other through
      * the ring, not to travel as one.
      */
-    Slice fill(Rows rows, int width, int most) {
+    BatchSlice fill(BatchInput rows, int width, int most) {
         int row = rows.count();
         long arrived = waiting.firstArrivedNanos();
         Frame frame = waiting.first();
@@ -407,7 +407,7 @@ final class StageSession {
             waiting.removeFirst();
         }
         int[] filled = Arrays.copyOfRange(rows.token, row, rows.count());
-        return new Slice(
+        return new BatchSlice(
                 this,
                 row,
                 held,
@@ -429,11 +429,11 @@ final class StageSession {
      *
      * @return how many of its rows were computed for the session before, here or elsewhere
      */
-    int computed(Slice slice) {
+    int computed(BatchSlice slice) {
         int again = Math.clamp((long) reached - slice.firstPosition(), 0, slice.count());
         reached(slice.endPosition() - slice.drafts()); // who guesses wrong computes nothing again
         held = slice.endPosition();
-        drafts = Drafts.last(slice.drafts(), slice.tokens(), held);
+        drafts = UnverifiedDrafts.last(slice.drafts(), slice.tokens(), held);
         if (downstream() == null) {
             tokens.remember(slice, ticket().maxPositions());
         }
@@ -446,7 +446,7 @@ final class StageSession {
     }
 
     /** How likely the chosen token and others were, as far as the session asks for it. */
-    List<TokenChance> chances(int row, int chosen) {
+    List<TokenLogprob> chances(int row, int chosen) {
         return tokens.chances(row, chosen, sampling);
     }
 
@@ -471,7 +471,7 @@ final class StageSession {
     /**
      * @param wanted behind how many of the last rows a token may be chosen
      */
-    private void copy(Frame frame, int from, int count, int wanted, Rows rows, int width) {
+    private void copy(Frame frame, int from, int count, int wanted, BatchInput rows, int width) {
         int row = rows.count();
         for (int i = 0; i < count; i++) {
             int position = frame.firstPosition() + from + i;
@@ -481,7 +481,7 @@ final class StageSession {
             rows.wantNormed();
         }
         if (index > 0) {
-            HiddenStates.read(frame, from, count, width, rows.hidden, row);
+            FrameTensors.read(frame, from, count, width, rows.hidden, row);
         }
     }
 

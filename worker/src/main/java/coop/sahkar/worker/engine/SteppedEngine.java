@@ -2,7 +2,7 @@ package coop.sahkar.worker.engine;
 
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SessionId;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RouteProvider;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
@@ -20,7 +20,7 @@ public final class SteppedEngine extends EngineInbox {
     /** How often time is looked at while there are sessions, as in {@link StageEngine}. */
     public static final long TICK_MILLIS = StageEngine.TICK_MILLIS;
 
-    private final StageMeter meter;
+    private final StageMetrics meter;
     private final StageShape shape;
     private final LongSupplier nanoClock;
     private final StageCore core;
@@ -39,7 +39,7 @@ public final class SteppedEngine extends EngineInbox {
      * @param maxPositions positions reserved for it
      * @param logBytes what its boundary log keeps
      */
-    public record SessionLook(
+    public record SessionSnapshot(
             SessionId session,
             int epoch,
             int sequence,
@@ -54,10 +54,10 @@ public final class SteppedEngine extends EngineInbox {
     }
 
     /** A stage that computes in as much time as {@link #compute} is told. */
-    private final class Paced implements Stage {
+    private final class PacedStage implements Stage {
         private final Stage stage;
 
-        Paced(Stage stage) {
+        PacedStage(Stage stage) {
             this.stage = stage;
         }
 
@@ -72,7 +72,7 @@ public final class SteppedEngine extends EngineInbox {
         }
 
         @Override
-        public void compute(Rows rows) throws StageException {
+        public void compute(BatchInput rows) throws StageException {
             computesNanos = 0;
             stage.compute(rows);
         }
@@ -103,12 +103,12 @@ public final class SteppedEngine extends EngineInbox {
         }
 
         @Override
-        public @Nullable ParkedKv park(int sequence, long mostBytes) {
+        public @Nullable OffloadedKv park(int sequence, long mostBytes) {
             return stage.park(sequence, mostBytes);
         }
 
         @Override
-        public boolean unpark(ParkedKv parked, int sequence) {
+        public boolean unpark(OffloadedKv parked, int sequence) {
             return stage.unpark(parked, sequence);
         }
 
@@ -118,7 +118,7 @@ public final class SteppedEngine extends EngineInbox {
         }
 
         @Override
-        public @Nullable ParkedKv adopt(int positions, List<ByteBuffer> pieces) {
+        public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
             return stage.adopt(positions, pieces);
         }
 
@@ -146,21 +146,21 @@ public final class SteppedEngine extends EngineInbox {
             LoadedStage loaded,
             Links links,
             EngineLimits limits,
-            LogRoom logs,
+            LogStorage logs,
             BatchPolicy policy,
-            Rerouting rerouting,
+            RouteProvider rerouting,
             LongSupplier nanoClock) {
         super(limits, rerouting);
         this.shape = loaded.stage().shape();
         this.nanoClock = nanoClock;
         this.links = links;
-        this.meter = new StageMeter(limits);
+        this.meter = new StageMetrics(limits);
         this.tickedNanos = nanoClock.getAsLong();
-        Rows rows = new Rows(Arena.ofAuto(), shape.maxRows(), shape.width());
+        BatchInput rows = new BatchInput(Arena.ofAuto(), shape.maxRows(), shape.width());
         LongSupplier pacedClock = () -> nanoClock.getAsLong() - computesNanos;
         this.core =
                 new StageCore(
-                        new LoadedStage(new Paced(loaded.stage()), loaded.vocabulary()),
+                        new LoadedStage(new PacedStage(loaded.stage()), loaded.vocabulary()),
                         rows,
                         links,
                         limits,
@@ -176,7 +176,7 @@ public final class SteppedEngine extends EngineInbox {
     public boolean offer(StageMessage message) {
         long now = nanoClock.getAsLong();
         vouch(message, meter, links, now);
-        return mailbox.offer(new Inbound.FromPeer(message, now)) == Mailbox.Offer.TAKEN;
+        return mailbox.offer(new EngineEvent.FromPeer(message, now)) == Mailbox.OfferResult.TAKEN;
     }
 
     /**
@@ -222,12 +222,12 @@ public final class SteppedEngine extends EngineInbox {
     }
 
     /** The sessions that are open. */
-    public List<SessionLook> sessions() {
+    public List<SessionSnapshot> sessions() {
         return core.sessions().stream().map(SteppedEngine::look).toList();
     }
 
     /** The sessions that rest. */
-    public List<SessionLook> resting() {
+    public List<SessionSnapshot> resting() {
         return core.resting().stream().map(SteppedEngine::look).toList();
     }
 
@@ -248,9 +248,9 @@ public final class SteppedEngine extends EngineInbox {
         return meter.read(shape.kvCells(), mailbox.queuedRows(), nanoClock.getAsLong());
     }
 
-    private static SessionLook look(StageSession session) {
+    private static SessionSnapshot look(StageSession session) {
         BoundaryLog log = session.log();
-        return new SessionLook(
+        return new SessionSnapshot(
                 session.id(),
                 session.epoch(),
                 session.kv().sequence(),

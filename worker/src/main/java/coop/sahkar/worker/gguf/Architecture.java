@@ -12,67 +12,69 @@ import java.util.Optional;
  * The architectures whose blocks can be cut apart without changing a bit of the result, and what
  * their shards must respect; and those that one worker serves whole. Each is here because a chain
  * of its shards was compared with the whole model; any other is refused by name, see {@link
- * RefusedArchitectures}.
+ * UnsupportedArchitectures}.
  */
 public enum Architecture {
-    LLAMA("llama", 1, B4916, Output.MAY_BE_TIED, Blocks.LLAMA),
-    QWEN2("qwen2", 1, B4916, Output.MAY_BE_TIED, Blocks.LLAMA),
-    QWEN2MOE("qwen2moe", 1, B4916, Output.OWN, Blocks.LLAMA),
-    QWEN3("qwen3", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    QWEN3MOE("qwen3moe", 1, V0_5, Output.OWN, Blocks.LLAMA),
-    PHI3("phi3", 1, B4916, Output.MAY_BE_TIED, Blocks.LLAMA),
+    LLAMA("llama", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    QWEN2("qwen2", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    QWEN2MOE("qwen2moe", 1, B4916, Output.OWN, LayerKind.LLAMA),
+    QWEN3("qwen3", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    QWEN3MOE("qwen3moe", 1, V0_5, Output.OWN, LayerKind.LLAMA),
+    PHI3("phi3", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
     /** Every sixth block attends to everything, the others to a window, counted from block 0. */
-    GEMMA3("gemma3", 6, B4916, Output.MAY_BE_TIED, Blocks.LLAMA),
-    OLMO2("olmo2", 1, B4916, Output.OWN, Blocks.POST_NORM),
-    STABLELM("stablelm", 1, B4916, Output.OWN, Blocks.LLAMA),
-    STARCODER2("starcoder2", 1, B4916, Output.MAY_BE_TIED, Blocks.LLAMA),
-    MISTRAL3("mistral3", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
+    GEMMA3("gemma3", 6, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    OLMO2("olmo2", 1, B4916, Output.OWN, LayerKind.POST_NORM),
+    STABLELM("stablelm", 1, B4916, Output.OWN, LayerKind.LLAMA),
+    STARCODER2("starcoder2", 1, B4916, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    MISTRAL3("mistral3", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     /** Every second block attends to a window. */
-    GPT_OSS("gpt-oss", 2, V0_5, Output.OWN, Blocks.LLAMA),
+    GPT_OSS("gpt-oss", 2, V0_5, Output.OWN, LayerKind.LLAMA),
     /** Every fourth block has no positions, and attends to everything. */
-    LLAMA4("llama4", 4, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
+    LLAMA4("llama4", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     /** Every fourth block has no positions. */
-    SMOLLM3("smollm3", 4, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    COMMAND_R("command-r", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
+    SMOLLM3("smollm3", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    COMMAND_R("command-r", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
     /** Every fourth block has no positions, and attends to everything. */
-    COHERE2("cohere2", 4, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    EXAONE4("exaone4", 1, V0_5, Output.MAY_BE_TIED, Blocks.POST_NORM),
-    SEED_OSS("seed_oss", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    ERNIE4_5("ernie4_5", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    HUNYUAN_DENSE("hunyuan-dense", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    HUNYUAN_MOE("hunyuan-moe", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    MINIMAX_M2("minimax-m2", 1, V0_5, Output.OWN, Blocks.LLAMA),
+    COHERE2("cohere2", 4, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    EXAONE4("exaone4", 1, V0_5, Output.MAY_BE_TIED, LayerKind.POST_NORM),
+    SEED_OSS("seed_oss", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    ERNIE4_5("ernie4_5", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    HUNYUAN_DENSE("hunyuan-dense", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    HUNYUAN_MOE("hunyuan-moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    MINIMAX_M2("minimax-m2", 1, V0_5, Output.OWN, LayerKind.LLAMA),
     /** Scales what comes in, which only the first shard may do. */
-    GRANITE("granite", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    GRANITEMOE("granitemoe", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    GEMMA("gemma", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.SCALED),
+    GRANITE("granite", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    GRANITEMOE("granitemoe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    GEMMA("gemma", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
     /** Every second block attends to a window. */
-    GEMMA2("gemma2", 2, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.SCALED),
+    GEMMA2("gemma2", 2, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
     /** Every sixth block attends to everything, and has heads of another length. */
-    GEMMA4("gemma4", 6, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.SCALED),
+    GEMMA4("gemma4", 6, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SCALED),
     /** Adds the embedding of the position to that of the token. */
-    GPT2("gpt2", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.SUM),
-    GLM4("glm4", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.EMBEDDED),
-    GLM4MOE("glm4moe", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.EMBEDDED),
+    GPT2("gpt2", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.SUM),
+    GLM4("glm4", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
+    GLM4MOE("glm4moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
     /** Sees pictures, too, which are not served: a token has the same place in all directions. */
-    QWEN3VL("qwen3vl", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.EMBEDDED),
-    QWEN3VLMOE("qwen3vlmoe", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA, Entry.EMBEDDED),
-    DEEPSEEK2("deepseek2", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    ERNIE4_5_MOE("ernie4_5-moe", 1, V0_5, Output.MAY_BE_TIED, Blocks.LLAMA),
-    BAILINGMOE2("bailingmoe2", 1, V0_5, Output.OWN, Blocks.LLAMA),
+    QWEN3VL("qwen3vl", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
+    QWEN3VLMOE("qwen3vlmoe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA, Entry.EMBEDDED),
+    DEEPSEEK2("deepseek2", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    ERNIE4_5_MOE("ernie4_5-moe", 1, V0_5, Output.MAY_BE_TIED, LayerKind.LLAMA),
+    BAILINGMOE2("bailingmoe2", 1, V0_5, Output.OWN, LayerKind.LLAMA),
     /** Every fourth block has attention, the others keep a running state. */
-    QWEN35("qwen35", 4, V0_5, Output.MAY_BE_TIED, Blocks.HYBRID, Entry.NAMED_INPUT),
-    QWEN35MOE("qwen35moe", 4, V0_5, Output.MAY_BE_TIED, Blocks.HYBRID, Entry.NAMED_INPUT),
-    QWEN3NEXT("qwen3next", 4, V0_5, Output.MAY_BE_TIED, Blocks.HYBRID, Entry.NAMED_TOKENS),
+    QWEN35("qwen35", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_INPUT),
+    QWEN35MOE("qwen35moe", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_INPUT),
+    QWEN3NEXT("qwen3next", 4, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
     /** Blocks without attention have a convolution, which keeps the last positions. */
-    LFM2("lfm2", 2, V0_5, Output.MAY_BE_TIED, Blocks.HYBRID, Entry.NAMED_TOKENS),
-    LFM2MOE("lfm2moe", 2, V0_5, Output.MAY_BE_TIED, Blocks.HYBRID, Entry.NAMED_TOKENS),
-    GRANITEHYBRID("granitehybrid", 2, V0_5, Output.MAY_BE_TIED, Blocks.HYBRID),
+    LFM2("lfm2", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
+    LFM2MOE("lfm2moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID, Entry.NAMED_TOKENS),
+    GRANITEHYBRID("granitehybrid", 2, V0_5, Output.MAY_BE_TIED, LayerKind.HYBRID),
     /** Each block is only one thing: a state, attention or feed-forward. */
-    NEMOTRON_H("nemotron_h", 2, V0_5, Output.MAY_BE_TIED, Blocks.SINGLE),
-    NEMOTRON_H_MOE("nemotron_h_moe", 2, V0_5, Output.MAY_BE_TIED, Blocks.SINGLE),
-    /** Any of {@link WholeArchitectures}; models with random weights are of the strangest. */
-    WHOLE("gemma3n", 1, V0_5, Output.MAY_BE_TIED, Blocks.ANY);
+    NEMOTRON_H("nemotron_h", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
+    NEMOTRON_H_MOE("nemotron_h_moe", 2, V0_5, Output.MAY_BE_TIED, LayerKind.SINGLE),
+    /**
+     * Any of {@link UnsplittableArchitectures}; models with random weights are of the strangest.
+     */
+    WHOLE("gemma3n", 1, V0_5, Output.MAY_BE_TIED, LayerKind.ANY);
 
     static final String USUAL_EXIT = "l_out";
 
@@ -86,10 +88,11 @@ public enum Architecture {
     private final int grain;
     private final LlamaRelease oldestRelease;
     private final Output output;
-    private final Blocks blocks;
+    private final LayerKind blocks;
     private final Entry entry;
 
-    Architecture(String id, int grain, LlamaRelease oldestRelease, Output output, Blocks blocks) {
+    Architecture(
+            String id, int grain, LlamaRelease oldestRelease, Output output, LayerKind blocks) {
         this(id, grain, oldestRelease, output, blocks, Entry.BATCH);
     }
 
@@ -98,7 +101,7 @@ public enum Architecture {
             int grain,
             LlamaRelease oldestRelease,
             Output output,
-            Blocks blocks,
+            LayerKind blocks,
             Entry entry) {
         this.id = id;
         this.grain = grain;
@@ -144,7 +147,7 @@ public enum Architecture {
 
     /** What llama.cpp calls the output of a block, without its number. */
     String exitTensor() {
-        return blocks == Blocks.SINGLE ? "nemotron_h_block_out" : USUAL_EXIT;
+        return blocks == LayerKind.SINGLE ? "nemotron_h_block_out" : USUAL_EXIT;
     }
 
     /** What every block must have: one tensor of each of these lists. */
@@ -154,7 +157,7 @@ public enum Architecture {
 
     /** The supported architecture of that name. */
     public static Optional<Architecture> ofId(String id) {
-        return WholeArchitectures.contains(id)
+        return UnsplittableArchitectures.contains(id)
                 ? Optional.of(WHOLE)
                 : Arrays.stream(values()).filter(one -> one.id.equals(id)).findFirst();
     }
@@ -179,7 +182,7 @@ public enum Architecture {
     }
 
     /** What the blocks of an architecture are made of. */
-    private enum Blocks {
+    private enum LayerKind {
         LLAMA,
         POST_NORM,
         /** Some have attention, others keep a running state. */

@@ -23,17 +23,17 @@ import java.util.stream.Stream;
 public final class GgufFile implements AutoCloseable {
     private final Path path;
     private final Arena arena;
-    private final List<Mapped> parts;
+    private final List<MappedPart> parts;
     private final GgufModel model;
     private final Map<String, GgufTensor> byName = new LinkedHashMap<>();
 
     /** One file. */
-    private record Mapped(Path path, MemorySegment data, GgufHeader header) {
-        static Mapped of(Path path, Arena arena) throws IOException {
+    private record MappedPart(Path path, MemorySegment data, GgufHeader header) {
+        static MappedPart of(Path path, Arena arena) throws IOException {
             try (FileChannel channel = FileChannel.open(path, StandardOpenOption.READ)) {
                 MemorySegment data =
                         channel.map(FileChannel.MapMode.READ_ONLY, 0, channel.size(), arena);
-                return new Mapped(path, data, GgufReader.read(data, path.toString()));
+                return new MappedPart(path, data, GgufReader.read(data, path.toString()));
             }
         }
 
@@ -42,7 +42,7 @@ public final class GgufFile implements AutoCloseable {
         }
     }
 
-    private GgufFile(Path path, Arena arena, List<Mapped> parts, GgufModel model) {
+    private GgufFile(Path path, Arena arena, List<MappedPart> parts, GgufModel model) {
         this.path = path;
         this.arena = arena;
         this.parts = parts;
@@ -61,11 +61,11 @@ public final class GgufFile implements AutoCloseable {
     public static GgufFile open(Path path) throws IOException {
         Arena arena = Arena.ofShared();
         try {
-            Mapped given = Mapped.of(path, arena);
+            MappedPart given = MappedPart.of(path, arena);
             long count = GgufModel.parts(given.header());
-            List<Mapped> parts = count > 1 ? withSiblings(given, count, arena) : List.of(given);
+            List<MappedPart> parts = count > 1 ? withSiblings(given, count, arena) : List.of(given);
             GgufModel model =
-                    GgufModel.join(path.toString(), parts.stream().map(Mapped::part).toList());
+                    GgufModel.join(path.toString(), parts.stream().map(MappedPart::part).toList());
             return new GgufFile(path, arena, parts, model);
         } catch (IOException | RuntimeException e) {
             arena.close();
@@ -73,7 +73,7 @@ public final class GgufFile implements AutoCloseable {
         }
     }
 
-    private static List<Mapped> withSiblings(Mapped given, long count, Arena arena)
+    private static List<MappedPart> withSiblings(MappedPart given, long count, Arena arena)
             throws IOException {
         Path path = given.path();
         PartName name =
@@ -95,9 +95,9 @@ public final class GgufFile implements AutoCloseable {
                     "%s is part %d of a model in %d files; fetch those that are not beside it: %s"
                             .formatted(path, name.number(), count, String.join(", ", missing)));
         }
-        List<Mapped> parts = new ArrayList<>();
+        List<MappedPart> parts = new ArrayList<>();
         for (Path part : paths) {
-            parts.add(part.equals(path) ? given : Mapped.of(part, arena));
+            parts.add(part.equals(path) ? given : MappedPart.of(part, arena));
         }
         return parts;
     }
@@ -122,7 +122,7 @@ public final class GgufFile implements AutoCloseable {
 
     /** The files, in their order; mostly one. */
     public List<Path> parts() {
-        return parts.stream().map(Mapped::path).toList();
+        return parts.stream().map(MappedPart::path).toList();
     }
 
     /** All but the tensors' data. */
@@ -161,7 +161,7 @@ public final class GgufFile implements AutoCloseable {
     /** The data of one of this file's tensors, read-only, in the file's byte order. */
     public MemorySegment data(GgufTensor tensor) {
         long offset = tensor.offset();
-        for (Mapped part : parts) {
+        for (MappedPart part : parts) {
             if (offset < part.data().byteSize()) {
                 return part.data().asSlice(offset, tensor.bytes());
             }
@@ -171,7 +171,7 @@ public final class GgufFile implements AutoCloseable {
     }
 
     /** Reads all tensor data and returns a summary of each tensor, in the file's order. */
-    public List<TensorSummary> scan(int threads, Progress progress)
+    public List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, InterruptedException {
         return TensorDigests.of(this, threads, progress);
     }

@@ -24,8 +24,8 @@ public final class GgufLayout {
      *
      * @param shape elements in each dimension, the fastest first; must fit {@code type}
      */
-    public record Slot(String name, TensorType type, List<Long> shape) {
-        public Slot {
+    public record TensorSpec(String name, TensorType type, List<Long> shape) {
+        public TensorSpec {
             shape = List.copyOf(shape);
         }
     }
@@ -41,12 +41,12 @@ public final class GgufLayout {
      *
      * @throws ArithmeticException if a shape does not fit its type
      */
-    public static GgufLayout of(Metadata metadata, List<Slot> slots) {
+    public static GgufLayout of(Metadata metadata, List<TensorSpec> slots) {
         int alignment =
                 (int) metadata.whole(GgufReader.ALIGNMENT_KEY).orElse(GgufReader.DEFAULT_ALIGNMENT);
         List<GgufTensor> relative = new ArrayList<>();
         long end = 0;
-        for (Slot slot : slots) {
+        for (TensorSpec slot : slots) {
             long bytes = slot.type().bytes(slot.shape());
             relative.add(new GgufTensor(slot.name(), slot.type(), slot.shape(), end, bytes));
             end = Math.addExact(end, GgufReader.align(bytes, alignment));

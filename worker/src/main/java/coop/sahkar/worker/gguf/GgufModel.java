@@ -93,7 +93,7 @@ public record GgufModel(
      * @param <E> how that may fail
      */
     @FunctionalInterface
-    public interface Beginning<E extends Exception> {
+    public interface PrefixReader<E extends Exception> {
         /**
          * The first {@code bytes} bytes.
          *
@@ -109,7 +109,7 @@ public record GgufModel(
      * @param partBytes how long each file is
      */
     public static <E extends Exception> GgufModel read(
-            String what, List<Long> partBytes, Beginning<E> beginning)
+            String what, List<Long> partBytes, PrefixReader<E> beginning)
             throws GgufException, E, InterruptedException {
         List<Part> parts = new ArrayList<>();
         for (int i = 0; i < partBytes.size(); i++) {
@@ -127,7 +127,7 @@ public record GgufModel(
     }
 
     private static <E extends Exception> GgufHeader header(
-            String name, int part, long fileBytes, Beginning<E> beginning)
+            String name, int part, long fileBytes, PrefixReader<E> beginning)
             throws GgufException, E, InterruptedException {
         for (long bytes = FIRST_BYTES; ; bytes *= MORE) {
             int count = (int) Math.min(fileBytes, Math.min(bytes, MAX_HEADER_BYTES));

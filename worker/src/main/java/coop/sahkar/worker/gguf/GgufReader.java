@@ -65,7 +65,7 @@ final class GgufReader {
                             .formatted(tensorCount, Limits.MAX_TENSORS));
         }
         long metadataOffset = cursor.position();
-        Metadata metadata = MetadataScan.read(cursor, pairCount);
+        Metadata metadata = MetadataParser.read(cursor, pairCount);
         int alignment = alignment(metadata);
         List<GgufTensor> tensors = tensors((int) tensorCount);
         long dataStart = align(cursor.position(), alignment);
@@ -78,10 +78,10 @@ final class GgufReader {
     }
 
     private int version() throws GgufException {
-        long length = Math.min(cursor.remaining(), OtherFile.BYTES);
+        long length = Math.min(cursor.remaining(), NonGgufFile.BYTES);
         byte[] start = cursor.slice(0, length).toArray(ValueLayout.JAVA_BYTE);
         if (length < Integer.BYTES || cursor.u32("the magic number") != MAGIC) {
-            throw cursor.refuseKind(OtherFile.said(start));
+            throw cursor.refuseKind(NonGgufFile.said(start));
         }
         int version = cursor.u32("the version");
         if (version != 0 && (version & 0xFFFF) == 0) {

@@ -19,7 +19,7 @@ public final class GgufWriter {
     private static final String PARTIAL_SUFFIX = ".partial";
 
     private final GgufLayout layout;
-    private final Progress progress;
+    private final ProgressListener progress;
     private final ByteBuffer buffer = ByteBuffer.allocateDirect(BUFFER_BYTES);
     private long done;
 
@@ -39,7 +39,7 @@ public final class GgufWriter {
         default void finished(int index) throws IOException {}
     }
 
-    private GgufWriter(GgufLayout layout, Progress progress) {
+    private GgufWriter(GgufLayout layout, ProgressListener progress) {
         this.layout = layout;
         this.progress = progress;
     }
@@ -51,7 +51,8 @@ public final class GgufWriter {
      * @throws IOException if the data cannot be had or written; nothing stands under {@code target}
      *     then that was not there before
      */
-    public static void write(GgufLayout layout, TensorData data, Path target, Progress progress)
+    public static void write(
+            GgufLayout layout, TensorData data, Path target, ProgressListener progress)
             throws IOException {
         Path partial = target.resolveSibling(target.getFileName() + PARTIAL_SUFFIX);
         try {

@@ -29,7 +29,8 @@ public final class ManifestBuilder {
      *
      * @throws GgufException if the model cannot be served by the pool; the sentence says why
      */
-    public static ModelManifest build(GgufFile file, String name, int threads, Progress progress)
+    public static ModelManifest build(
+            GgufFile file, String name, int threads, ProgressListener progress)
             throws IOException, InterruptedException {
         ManifestBuilder builder = new ManifestBuilder(file.model(), name, "");
         builder.check();
@@ -75,7 +76,7 @@ public final class ManifestBuilder {
                         shape.id(),
                         shape.blockCount(),
                         shape.width(),
-                        ManifestCheck.vocabulary(tensors),
+                        ManifestValidator.vocabulary(tensors),
                         shape.contextLength(),
                         Quantization.label(metadata, tensors),
                         shape.grain(),
@@ -84,8 +85,8 @@ public final class ManifestBuilder {
                         keyValues,
                         tensors,
                         model.fileBytes());
-        ManifestCheck.require(manifest);
-        ManifestCheck.requireKeyValues(manifest, model.metadata());
+        ManifestValidator.require(manifest);
+        ManifestValidator.requireKeyValues(manifest, model.metadata());
         return manifest;
     }
 
@@ -101,7 +102,7 @@ public final class ManifestBuilder {
         if (model.partBytes().size() > 1) {
             List<MetadataValue> bytes = new ArrayList<>();
             model.partBytes()
-                    .forEach(one -> bytes.add(new MetadataValue.Whole(ValueType.U64, one)));
+                    .forEach(one -> bytes.add(new MetadataValue.IntValue(ValueType.U64, one)));
             builder.sequence(ModelManifest.PART_BYTES_KEY, ValueType.U64, bytes);
         }
         return builder.build();

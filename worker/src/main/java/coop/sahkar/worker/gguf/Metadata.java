@@ -46,7 +46,7 @@ public final class Metadata {
     public static Metadata decode(byte[] encoded, String what) throws GgufException {
         MemorySegment own = room(encoded.length);
         MemorySegment.copy(encoded, 0, own, ValueLayout.JAVA_BYTE, 0, encoded.length);
-        return new Metadata(own, MetadataScan.untilEnd(new GgufCursor(own, what)));
+        return new Metadata(own, MetadataParser.untilEnd(new GgufCursor(own, what)));
     }
 
     /**
@@ -56,7 +56,7 @@ public final class Metadata {
     public static Metadata map(Path file, String what) throws GgufException, IOException {
         try (FileChannel channel = FileChannel.open(file)) {
             MemorySegment bytes = channel.map(MapMode.READ_ONLY, 0, channel.size(), Arena.ofAuto());
-            return new Metadata(bytes, MetadataScan.untilEnd(new GgufCursor(bytes, what)));
+            return new Metadata(bytes, MetadataParser.untilEnd(new GgufCursor(bytes, what)));
         }
     }
 
@@ -93,7 +93,7 @@ public final class Metadata {
     /** The string under {@code key}; empty if there is none or it is of another type. */
     public Optional<String> text(String key) {
         return value(key, ValueType.STRING)
-                .map(value -> value instanceof MetadataValue.Text text ? text.value() : "");
+                .map(value -> value instanceof MetadataValue.StringValue text ? text.value() : "");
     }
 
     /** The integer under {@code key}; empty if there is none or it is of another type. */
@@ -102,23 +102,23 @@ public final class Metadata {
         if (entry == null || entry.type() == ValueType.ARRAY || entry.type() == ValueType.STRING) {
             return OptionalLong.empty();
         }
-        return decode(entry) instanceof MetadataValue.Whole whole
+        return decode(entry) instanceof MetadataValue.IntValue whole
                 ? OptionalLong.of(whole.value())
                 : OptionalLong.empty();
     }
 
     /** The array under {@code key}, decoded; empty if there is none or it is of another type. */
-    public Optional<MetadataValue.Sequence> sequence(String key) {
+    public Optional<MetadataValue.ArrayValue> sequence(String key) {
         return value(key, ValueType.ARRAY)
-                .filter(MetadataValue.Sequence.class::isInstance)
-                .map(MetadataValue.Sequence.class::cast);
+                .filter(MetadataValue.ArrayValue.class::isInstance)
+                .map(MetadataValue.ArrayValue.class::cast);
     }
 
     /** The kind of items in the array under {@code key}; empty if there is no array. */
     public Optional<ValueType> elementType(String key) {
         return Optional.ofNullable(entries.get(key))
                 .filter(entry -> entry.type() == ValueType.ARRAY)
-                .map(entry -> MetadataScan.elementOfArray(encoded, entry));
+                .map(entry -> MetadataParser.elementOfArray(encoded, entry));
     }
 
     /**
@@ -132,7 +132,7 @@ public final class Metadata {
         return sequence(key)
                 .map(sequence ->
                         sequence.items().stream()
-                                .map(item -> ((MetadataValue.Whole) item).value())
+                                .map(item -> ((MetadataValue.IntValue) item).value())
                                 .toList());
     }
 
@@ -142,7 +142,7 @@ public final class Metadata {
         if (entry == null || entry.type() != ValueType.ARRAY) {
             return 0;
         }
-        return MetadataScan.lengthOfArray(encoded, entry);
+        return MetadataParser.lengthOfArray(encoded, entry);
     }
 
     /** The encoded value of {@code key}, for a copy into other metadata. */
@@ -166,7 +166,7 @@ public final class Metadata {
     }
 
     private MetadataValue decode(Entry entry) {
-        return MetadataScan.decode(encoded, entry);
+        return MetadataParser.decode(encoded, entry);
     }
 
     @Override

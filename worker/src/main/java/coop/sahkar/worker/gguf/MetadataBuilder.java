@@ -38,23 +38,23 @@ public final class MetadataBuilder {
     }
 
     public MetadataBuilder text(String key, String value) {
-        return put(key, new MetadataValue.Text(value));
+        return put(key, new MetadataValue.StringValue(value));
     }
 
     public MetadataBuilder u32(String key, long value) {
-        return put(key, new MetadataValue.Whole(ValueType.U32, value));
+        return put(key, new MetadataValue.IntValue(ValueType.U32, value));
     }
 
     public MetadataBuilder f32(String key, double value) {
-        return put(key, new MetadataValue.Real(ValueType.F32, value));
+        return put(key, new MetadataValue.FloatValue(ValueType.F32, value));
     }
 
     public MetadataBuilder flag(String key, boolean value) {
-        return put(key, new MetadataValue.Flag(value));
+        return put(key, new MetadataValue.BoolValue(value));
     }
 
     public MetadataBuilder sequence(String key, ValueType element, List<MetadataValue> items) {
-        return put(key, new MetadataValue.Sequence(element, items));
+        return put(key, new MetadataValue.ArrayValue(element, items));
     }
 
     public Metadata build() {
@@ -79,18 +79,18 @@ public final class MetadataBuilder {
 
     private static void write(ByteArrayOutputStream bytes, MetadataValue value) {
         switch (value) {
-            case MetadataValue.Whole(ValueType type, long number) ->
+            case MetadataValue.IntValue(ValueType type, long number) ->
                     writeLong(bytes, number, type.bytes());
-            case MetadataValue.Real(ValueType type, double number) ->
+            case MetadataValue.FloatValue(ValueType type, double number) ->
                     writeLong(
                             bytes,
                             type == ValueType.F32
                                     ? Float.floatToRawIntBits((float) number)
                                     : Double.doubleToRawLongBits(number),
                             type.bytes());
-            case MetadataValue.Flag(boolean flag) -> bytes.write(flag ? 1 : 0);
-            case MetadataValue.Text(String text) -> write(bytes, text);
-            case MetadataValue.Sequence(ValueType element, List<MetadataValue> items) -> {
+            case MetadataValue.BoolValue(boolean flag) -> bytes.write(flag ? 1 : 0);
+            case MetadataValue.StringValue(String text) -> write(bytes, text);
+            case MetadataValue.ArrayValue(ValueType element, List<MetadataValue> items) -> {
                 writeLong(bytes, element.id(), Integer.BYTES);
                 writeLong(bytes, items.size(), Long.BYTES);
                 items.forEach(item -> write(bytes, item));

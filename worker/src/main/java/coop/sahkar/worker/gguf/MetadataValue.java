@@ -12,13 +12,13 @@ public sealed interface MetadataValue {
      *
      * @param value the number; of a {@code U64} beyond {@link Long#MAX_VALUE}, its bits
      */
-    record Whole(ValueType type, long value) implements MetadataValue {}
+    record IntValue(ValueType type, long value) implements MetadataValue {}
 
     /** A floating-point number. */
-    record Real(ValueType type, double value) implements MetadataValue {}
+    record FloatValue(ValueType type, double value) implements MetadataValue {}
 
     /** A truth value. */
-    record Flag(boolean value) implements MetadataValue {
+    record BoolValue(boolean value) implements MetadataValue {
         @Override
         public ValueType type() {
             return ValueType.BOOL;
@@ -26,7 +26,7 @@ public sealed interface MetadataValue {
     }
 
     /** A string. */
-    record Text(String value) implements MetadataValue {
+    record StringValue(String value) implements MetadataValue {
         @Override
         public ValueType type() {
             return ValueType.STRING;
@@ -38,8 +38,8 @@ public sealed interface MetadataValue {
      *
      * @param element the type of every item
      */
-    record Sequence(ValueType element, List<MetadataValue> items) implements MetadataValue {
-        public Sequence {
+    record ArrayValue(ValueType element, List<MetadataValue> items) implements MetadataValue {
+        public ArrayValue {
             items = List.copyOf(items);
         }
 

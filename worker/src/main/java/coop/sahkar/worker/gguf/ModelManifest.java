@@ -10,8 +10,8 @@ import java.util.Optional;
  * All that is to be known about a published model but its weights and its tokenizer: what it is,
  * its metadata, and of each tensor where it lies in the published file and the digest of its data.
  *
- * <p>A manifest that came from elsewhere goes through {@link ManifestCheck} before anything in it
- * is believed.
+ * <p>A manifest that came from elsewhere goes through {@link ManifestValidator} before anything in
+ * it is believed.
  *
  * @param name what people call it: letters, digits, dot, hyphen and underscore
  * @param digest SHA-256 over the metadata, the whole key-value section and every tensor, 64

@@ -50,7 +50,7 @@ record ModelShape(
      * @param what the file or model, as error messages should call it
      */
     static ModelShape of(Metadata metadata, String what) throws GgufException {
-        return new Reading(metadata, what).shape();
+        return new Parser(metadata, what).shape();
     }
 
     /** Whether a tensor that belongs to no block has a place in it. */
@@ -65,13 +65,13 @@ record ModelShape(
     private static final long POOLING_LAST = 3;
 
     /** One reading of metadata; keeps what each refusal must name. */
-    private static final class Reading {
+    private static final class Parser {
         private final Metadata metadata;
         private final String what;
         private String prefix = "";
         private long stateBytes;
 
-        Reading(Metadata metadata, String what) {
+        Parser(Metadata metadata, String what) {
             this.metadata = metadata;
             this.what = what;
         }
@@ -80,7 +80,7 @@ record ModelShape(
             String id = id();
             Architecture architecture =
                     Architecture.ofId(id)
-                            .orElseThrow(() -> refuseKind(RefusedArchitectures.why(id)));
+                            .orElseThrow(() -> refuseKind(UnsupportedArchitectures.why(id)));
             prefix = id + ".";
             int all = required("block_count", Limits.MAX_BLOCKS);
             int predicting = predicting(all);
@@ -93,7 +93,7 @@ record ModelShape(
                                 .formatted(id, architecture.grain()));
             }
             refuseOtherPooling();
-            stateBytes = new RunningState(metadata, prefix).bytesPerBlock();
+            stateBytes = new RecurrentState(metadata, prefix).bytesPerBlock();
             return new ModelShape(
                     architecture,
                     id,
@@ -138,10 +138,10 @@ record ModelShape(
             }
             return switch (architecture) {
                 case OLMO2 -> says("attention.sliding_window") ? OLMO2_TURN : 1;
-                case DEEPSEEK2 -> DeepseekBlocks.grain(blocks);
+                case DEEPSEEK2 -> DeepseekVariants.grain(blocks);
                 default ->
                         stateBytes > 0
-                                ? new RunningState(metadata, prefix).grain(all, blocks)
+                                ? new RecurrentState(metadata, prefix).grain(all, blocks)
                                 : architecture.grain();
             };
         }
@@ -222,7 +222,7 @@ record ModelShape(
                 return Collections.nCopies(blocks, false);
             }
             return metadata.sequence(key).orElseThrow().items().stream()
-                    .map(new MetadataValue.Flag(true)::equals)
+                    .map(new MetadataValue.BoolValue(true)::equals)
                     .toList();
         }
 

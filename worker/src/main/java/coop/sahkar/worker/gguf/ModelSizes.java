@@ -47,7 +47,7 @@ public record ModelSizes(
     /**
      * Adds a model's tensors up.
      *
-     * @throws GgufException if the manifest would not pass {@link ManifestCheck}
+     * @throws GgufException if the manifest would not pass {@link ManifestValidator}
      */
     public static ModelSizes of(ModelManifest manifest) throws GgufException {
         SequencedMap<String, Long> bytes = new LinkedHashMap<>();
@@ -121,7 +121,7 @@ public record ModelSizes(
      * attention need no KV.
      *
      * @param kvCells positions that its KV cache holds
-     * @throws GgufException if the manifest would not pass {@link ManifestCheck}
+     * @throws GgufException if the manifest would not pass {@link ManifestValidator}
      */
     public static int sequences(ModelManifest manifest, int kvCells) throws GgufException {
         ModelShape shape = ModelShape.of(manifest.metadata(), manifest.shortId());

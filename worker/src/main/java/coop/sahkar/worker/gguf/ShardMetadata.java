@@ -125,11 +125,11 @@ final class ShardMetadata {
     /** Says what llama.cpp would else guess from the number of blocks. */
     private void deepseek(MetadataBuilder builder) {
         int blocks = manifest.blockCount();
-        if (DeepseekBlocks.lite(blocks, manifest.vocabulary())) {
+        if (DeepseekVariants.lite(blocks, manifest.vocabulary())) {
             builder.u32(prefix + "attention.q_lora_rank", 0);
         }
         if (source.whole(prefix + "expert_gating_func").orElse(0) == 0) {
-            int gating = DeepseekBlocks.gating(blocks, manifest.vocabulary());
+            int gating = DeepseekVariants.gating(blocks, manifest.vocabulary());
             builder.u32(prefix + "expert_gating_func", gating);
         }
     }
@@ -141,7 +141,7 @@ final class ShardMetadata {
                 || source.sequenceLength(key) != source.whole(prefix + "block_count").orElse(0)) {
             return;
         }
-        MetadataValue.Sequence all = source.sequence(key).orElseThrow();
+        MetadataValue.ArrayValue all = source.sequence(key).orElseThrow();
         List<MetadataValue> part = all.items().subList(span.first(), span.end());
         builder.sequence(key, element, part);
     }

@@ -19,10 +19,10 @@ public final class ShardPlan {
     private final String modelId;
     private final Span span;
     private final Metadata metadata;
-    private final List<ShardPiece> pieces;
+    private final List<ShardTensor> pieces;
     private final GgufLayout layout;
 
-    private ShardPlan(String modelId, Span span, Metadata metadata, List<ShardPiece> pieces) {
+    private ShardPlan(String modelId, Span span, Metadata metadata, List<ShardTensor> pieces) {
         this.modelId = modelId;
         this.span = span;
         this.metadata = metadata;
@@ -32,7 +32,7 @@ public final class ShardPlan {
                         metadata,
                         pieces.stream()
                                 .map(piece ->
-                                        new GgufLayout.Slot(
+                                        new GgufLayout.TensorSpec(
                                                 piece.name(), piece.type(), piece.shape()))
                                 .toList());
     }
@@ -40,7 +40,7 @@ public final class ShardPlan {
     /**
      * Plans the shard of {@code span}.
      *
-     * @param manifest one that passed {@link ManifestCheck}
+     * @param manifest one that passed {@link ManifestValidator}
      * @param keyValues all key-value pairs of the published file if the span {@linkplain
      *     ModelManifest#needsTokenizer needs the tokenizer}, else the manifest's
      * @throws GgufException if the model may not be cut there, or the key-value pairs are not the
@@ -58,13 +58,13 @@ public final class ShardPlan {
                                     span));
         }
         if (manifest.needsTokenizer(span)) {
-            ManifestCheck.requireKeyValues(manifest, keyValues);
+            ManifestValidator.requireKeyValues(manifest, keyValues);
         }
         return new ShardPlan(
                 manifest.id(),
                 span,
                 ShardMetadata.of(manifest, span, keyValues),
-                new Pieces(manifest, span).choose());
+                new TensorSelector(manifest, span).choose());
     }
 
     public String modelId() {
@@ -81,7 +81,7 @@ public final class ShardPlan {
     }
 
     /** The shard's tensors in the order of its file; {@link #layout} says where each goes. */
-    public List<ShardPiece> pieces() {
+    public List<ShardTensor> pieces() {
         return pieces;
     }
 
@@ -93,8 +93,8 @@ public final class ShardPlan {
     /** The tensors of the model that must be had, each once. */
     public List<TensorEntry> needed() {
         return pieces.stream()
-                .filter(ShardPiece.Copy.class::isInstance)
-                .map(piece -> ((ShardPiece.Copy) piece).source())
+                .filter(ShardTensor.Copy.class::isInstance)
+                .map(piece -> ((ShardTensor.Copy) piece).source())
                 .distinct()
                 .toList();
     }
@@ -105,14 +105,14 @@ public final class ShardPlan {
     }
 
     /** Chooses the tensors of one shard. */
-    private static final class Pieces {
+    private static final class TensorSelector {
         private final ModelManifest manifest;
         private final Span span;
         private final boolean tail;
         private final boolean outputRequired;
-        private final List<ShardPiece> chosen = new ArrayList<>();
+        private final List<ShardTensor> chosen = new ArrayList<>();
 
-        Pieces(ModelManifest manifest, Span span) {
+        TensorSelector(ModelManifest manifest, Span span) {
             this.manifest = manifest;
             this.span = span;
             this.tail = span.isTail(manifest.blockCount());
@@ -120,17 +120,17 @@ public final class ShardPlan {
                     Architecture.ofId(manifest.architecture()).orElseThrow().outputRequired();
         }
 
-        List<ShardPiece> choose() {
+        List<ShardTensor> choose() {
             embeddingAndOutput();
             for (TensorEntry tensor : manifest.tensors()) {
                 OptionalInt block = TensorNames.block(tensor.name());
                 if (block.isEmpty() && includes(tensor.name())) {
-                    chosen.add(new ShardPiece.Copy(tensor, tensor.name()));
+                    chosen.add(new ShardTensor.Copy(tensor, tensor.name()));
                 } else if (block.isPresent() && span.contains(block.getAsInt())) {
                     String suffix = TensorNames.inBlock(tensor.name());
                     int renumbered = block.getAsInt() - span.first();
                     String name = TensorNames.inBlock(renumbered, suffix);
-                    chosen.add(new ShardPiece.Copy(tensor, name));
+                    chosen.add(new ShardTensor.Copy(tensor, name));
                 }
             }
             return chosen;
@@ -154,27 +154,27 @@ public final class ShardPlan {
             boolean ownOutput =
                     outputRequired || (tail && (span.isHead() || scaled) && !manifest.tied());
             if (span.isHead()) {
-                chosen.add(new ShardPiece.Copy(embedding, TensorNames.EMBEDDING));
+                chosen.add(new ShardTensor.Copy(embedding, TensorNames.EMBEDDING));
             } else if (tail && !ownOutput) {
-                chosen.add(new ShardPiece.Copy(output, TensorNames.EMBEDDING));
+                chosen.add(new ShardTensor.Copy(output, TensorNames.EMBEDDING));
             } else {
                 chosen.add(zeros(TensorNames.EMBEDDING));
             }
             if (ownOutput) {
                 chosen.add(
                         tail
-                                ? new ShardPiece.Copy(output, TensorNames.OUTPUT)
+                                ? new ShardTensor.Copy(output, TensorNames.OUTPUT)
                                 : zeros(TensorNames.OUTPUT));
             }
         }
 
-        private ShardPiece zeros(String name) {
+        private ShardTensor zeros(String name) {
             boolean tokens = span.isHead() || tail;
             long rows = tokens ? manifest.vocabulary() : ShardMetadata.MIDDLE_VOCABULARY;
             long width = manifest.width();
             TensorType type =
                     TensorType.Q4_0.fitsRows(width) && tokens ? TensorType.Q4_0 : TensorType.F32;
-            return new ShardPiece.Zero(name, type, List.of(width, rows));
+            return new ShardTensor.Zero(name, type, List.of(width, rows));
         }
     }
 }

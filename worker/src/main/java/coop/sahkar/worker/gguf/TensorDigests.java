@@ -15,18 +15,18 @@ final class TensorDigests {
     private static final int PART_BYTES = 1 << 20;
 
     private final GgufFile file;
-    private final Progress progress;
+    private final ProgressListener progress;
     private final AtomicLong done = new AtomicLong();
     private final long total;
 
-    private TensorDigests(GgufFile file, Progress progress) {
+    private TensorDigests(GgufFile file, ProgressListener progress) {
         this.file = file;
         this.progress = progress;
         this.total = file.tensors().stream().mapToLong(GgufTensor::bytes).sum();
     }
 
     /** Summaries in the order of the file. */
-    static List<TensorSummary> of(GgufFile file, int threads, Progress progress)
+    static List<TensorSummary> of(GgufFile file, int threads, ProgressListener progress)
             throws IOException, InterruptedException {
         return new TensorDigests(file, progress).all(threads);
     }

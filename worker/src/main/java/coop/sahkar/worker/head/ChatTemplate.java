@@ -39,8 +39,8 @@ public final class ChatTemplate {
     private final String unusable;
     private final String bosText;
     private final String eosText;
-    private final @Nullable ToolUse tools;
-    private final Optional<ThoughtTags> thoughts;
+    private final @Nullable ToolSupport tools;
+    private final Optional<ReasoningTags> thoughts;
 
     /** Whether messages come as lists of parts, which some templates of models that see expect. */
     private final boolean inParts;
@@ -50,7 +50,7 @@ public final class ChatTemplate {
             String unusable,
             String bos,
             String eos,
-            Optional<ThoughtTags> thoughts) {
+            Optional<ReasoningTags> thoughts) {
         this.thoughts = thoughts;
         this.template = template;
         this.unusable = unusable;
@@ -60,7 +60,7 @@ public final class ChatTemplate {
         this.inParts = false;
     }
 
-    private ChatTemplate(ChatTemplate same, @Nullable ToolUse tools, boolean inParts) {
+    private ChatTemplate(ChatTemplate same, @Nullable ToolSupport tools, boolean inParts) {
         this.thoughts = same.thoughts;
         this.template = same.template;
         this.unusable = same.unusable;
@@ -106,7 +106,7 @@ public final class ChatTemplate {
         try {
             ChatTemplate plain =
                     new ChatTemplate(
-                            Template.of(given), "", bosText, eosText, ThoughtTags.in(given));
+                            Template.of(given), "", bosText, eosText, ReasoningTags.in(given));
             ChatTemplate other = new ChatTemplate(plain, null, true);
             ChatTemplate template = !plain.tellsUser() && other.tellsUser() ? other : plain;
             return given.contains("tool")
@@ -127,7 +127,7 @@ public final class ChatTemplate {
     }
 
     /** What the model's thoughts stand between, if it has such. */
-    Optional<ThoughtTags> thoughts() {
+    Optional<ReasoningTags> thoughts() {
         return thoughts;
     }
 
@@ -152,7 +152,7 @@ public final class ChatTemplate {
             if (renderAsIs(
                                     turns,
                                     List.of(),
-                                    TemplateValues.Calls.PARSED,
+                                    TemplateValues.CallStyle.PARSED,
                                     true,
                                     PROBE_TIME,
                                     Map.of())
@@ -180,12 +180,12 @@ public final class ChatTemplate {
         boolean own =
                 tools != null
                         && (tools.format() != null
-                                || thoughts.filter(ThoughtTags::channels).isPresent());
+                                || thoughts.filter(ReasoningTags::channels).isPresent());
         return own && CallSyntax.allowsText(open) ? "" : callSyntax().complete(open);
     }
 
     /** How the template renders tool calls; null if it does not. */
-    @Nullable ToolUse toolUse() {
+    @Nullable ToolSupport toolUse() {
         return tools;
     }
 
@@ -223,15 +223,16 @@ public final class ChatTemplate {
             boolean answerNext,
             LocalDateTime now,
             Map<String, Object> values) {
-        ToolUse use = tools;
+        ToolSupport use = tools;
         if (use == null) {
-            List<ChatTurn> spoken = SpokenTools.spoken(turns, offered);
-            return render(spoken, List.of(), TemplateValues.Calls.PARSED, answerNext, now, values);
+            List<ChatTurn> spoken = PlainTextTools.spoken(turns, offered);
+            return render(
+                    spoken, List.of(), TemplateValues.CallStyle.PARSED, answerNext, now, values);
         }
         return use.offers()
                 ? render(turns, offered, use.calls(), answerNext, now, values)
                 : render(
-                        SpokenTools.offered(turns, offered, use.example()),
+                        PlainTextTools.offered(turns, offered, use.example()),
                         List.of(),
                         use.calls(),
                         answerNext,
@@ -242,7 +243,7 @@ public final class ChatTemplate {
     private Rendering render(
             List<ChatTurn> said,
             List<Tool> known,
-            TemplateValues.Calls how,
+            TemplateValues.CallStyle how,
             boolean answerNext,
             LocalDateTime now,
             Map<String, Object> values) {
@@ -254,7 +255,7 @@ public final class ChatTemplate {
     Rendering renderAsIs(
             List<ChatTurn> turns,
             List<Tool> known,
-            TemplateValues.Calls how,
+            TemplateValues.CallStyle how,
             boolean answerNext,
             LocalDateTime now,
             Map<String, Object> values) {

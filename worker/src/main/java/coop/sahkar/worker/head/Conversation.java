@@ -22,7 +22,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
     private static final int MAX_VALUE_BYTES = 16 * 1024;
 
     /** Reads a conversation. */
-    static Conversation of(Chat chat) throws RunOrder.Rejected {
+    static Conversation of(Chat chat) throws PreparedRequest.Rejected {
         int count = chat.getMessagesCount();
         if (count == 0 || count > Limits.MAX_CHAT_MESSAGES) {
             throw rejected(
@@ -42,7 +42,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
                     "messages",
                     "Only a text of the assistant behind other messages can be continued.");
         }
-        RunOrder.requireBytes(bytes, "messages");
+        PreparedRequest.requireBytes(bytes, "messages");
         requireFew(chat.getToolsList());
         return new Conversation(turns, tools(chat), values(chat.getTemplateValuesMap()));
     }
@@ -51,7 +51,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         return last.role().equals("assistant") && last.calls().isEmpty();
     }
 
-    private static ChatTurn turn(ChatMessage message, int index) throws RunOrder.Rejected {
+    private static ChatTurn turn(ChatMessage message, int index) throws PreparedRequest.Rejected {
         switch (message.getRole()) {
             case "system", "user", "assistant", "tool" -> {}
             default ->
@@ -93,7 +93,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
                 .toList();
     }
 
-    private static void requireFew(List<ChatTool> tools) throws RunOrder.Rejected {
+    private static void requireFew(List<ChatTool> tools) throws PreparedRequest.Rejected {
         long bytes = tools.stream().mapToLong(ChatTool::getSerializedSize).sum();
         if (tools.size() > Limits.MAX_TOOLS || bytes > Limits.MAX_TOOLS_BYTES) {
             throw rejected(
@@ -103,7 +103,8 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         }
     }
 
-    private static Map<String, Object> values(Map<String, String> wire) throws RunOrder.Rejected {
+    private static Map<String, Object> values(Map<String, String> wire)
+            throws PreparedRequest.Rejected {
         long bytes = 0;
         Map<String, Object> values = new HashMap<>();
         for (Map.Entry<String, String> value : wire.entrySet()) {
@@ -123,7 +124,7 @@ record Conversation(List<ChatTurn> turns, List<Tool> tools, Map<String, Object> 
         return text.getBytes(StandardCharsets.UTF_8).length;
     }
 
-    private static RunOrder.Rejected rejected(String field, String message) {
-        return new RunOrder.Rejected(Problem.inField(field, message));
+    private static PreparedRequest.Rejected rejected(String field, String message) {
+        return new PreparedRequest.Rejected(Problem.inField(field, message));
     }
 }

@@ -9,7 +9,7 @@ import coop.sahkar.worker.engine.Markers;
  * markers: the model sometimes writes both after its content, where they would reach the client as
  * text.
  */
-final class GemmaChannels implements Spelling {
+final class GemmaChannels implements Detokenizer {
     private static final byte[] NOTHING = {};
 
     private enum State {
@@ -21,7 +21,7 @@ final class GemmaChannels implements Spelling {
         DROPPED
     }
 
-    private final Spelling text;
+    private final Detokenizer text;
     private final int open;
     private final int close;
     private State state;
@@ -29,10 +29,10 @@ final class GemmaChannels implements Spelling {
     /**
      * @param inReasoning whether the prompt has opened the reasoning channel
      */
-    GemmaChannels(Spelling text, Markers markers, boolean inReasoning) {
+    GemmaChannels(Detokenizer text, Markers markers, boolean inReasoning) {
         this.text = text;
         this.open = markers.id("<|channel>");
-        this.close = markers.id(ThoughtTags.GEMMA.end());
+        this.close = markers.id(ReasoningTags.GEMMA.end());
         this.state = inReasoning ? State.REASONING : State.START;
     }
 

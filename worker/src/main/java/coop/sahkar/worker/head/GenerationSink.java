@@ -2,7 +2,7 @@ package coop.sahkar.worker.head;
 
 import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.SealedTicket;
-import coop.sahkar.worker.engine.TokenChance;
+import coop.sahkar.worker.engine.TokenLogprob;
 import java.util.List;
 
 /**
@@ -32,7 +32,7 @@ public interface GenerationSink {
      *
      * @param chances the token's own, then the likeliest; empty when nobody asked for them
      */
-    default void chances(List<TokenChance> chances) {}
+    default void chances(List<TokenLogprob> chances) {}
 
     /**
      * The hidden state that the token was chosen from that the next {@link #delta} tells of; said

@@ -6,7 +6,7 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.StageMessage;
-import coop.sahkar.worker.engine.TokenChance;
+import coop.sahkar.worker.engine.TokenLogprob;
 import coop.sahkar.worker.engine.Vocabulary;
 import java.util.ArrayDeque;
 import java.util.Arrays;
@@ -31,14 +31,14 @@ public final class HeadGeneration {
     private static final int PATIENCE_TRIPS = 8;
 
     private final Drafter drafter;
-    private final Repair repair;
-    private final RouteWatch watch;
+    private final RouteRepair repair;
+    private final RouteMonitor watch;
     private final Vocabulary vocabulary;
     private final TextAssembler text;
     private final GenerationSink sink;
     private final int promptLength;
     private final int heard;
-    private final Endings endings;
+    private final StopTokens endings;
     private final int mostTokens;
     private final int chunkRows;
     private final int windowRows;
@@ -49,7 +49,7 @@ public final class HeadGeneration {
     private final int restMillis;
 
     /** Committed, but the sink has not been told yet. */
-    private final Queue<Untold> untold = new ArrayDeque<>();
+    private final Queue<PendingDelta> untold = new ArrayDeque<>();
 
     private Ticket ticket;
     private int[] tokens;
@@ -97,15 +97,15 @@ public final class HeadGeneration {
             long nowNanos) {
         this.ticket = start.ticket().ticket();
         this.drafter = start.drafter();
-        this.repair = new Repair(start.ticket(), timeoutFactor);
-        this.watch = new RouteWatch(ticket.stages().size(), timeoutFactor, nowNanos);
+        this.repair = new RouteRepair(start.ticket(), timeoutFactor);
+        this.watch = new RouteMonitor(ticket.stages().size(), timeoutFactor, nowNanos);
         this.vocabulary = vocabulary;
         this.text = start.text();
         this.sink = start.sink();
         this.promptLength = start.prompt().length;
         this.heard = promptLength + start.heard();
         this.known = promptLength + start.committed().length;
-        this.endings = Endings.of(start, vocabulary);
+        this.endings = StopTokens.of(start, vocabulary);
         this.tokens = Arrays.copyOf(start.said(), known + 1);
         this.mostTokens = Math.min(start.maxTokens(), ticket.maxPositions() - promptLength);
         this.chunkRows = chunkRows;
@@ -240,12 +240,12 @@ public final class HeadGeneration {
     }
 
     /** How the route is repaired. */
-    public Repair repair() {
+    public RouteRepair repair() {
         return repair;
     }
 
     /** How the route is watched. */
-    public RouteWatch watch() {
+    public RouteMonitor watch() {
         return watch;
     }
 
@@ -438,7 +438,7 @@ public final class HeadGeneration {
             sink.chances(chosen.chances());
             end(position, one, shown, !text.stopped());
         } else {
-            untold.add(new Untold(position, one, shown, chosen.chances()));
+            untold.add(new PendingDelta(position, one, shown, chosen.chances()));
             if (first) {
                 tell(); // the reader has waited long enough
             }
@@ -450,14 +450,15 @@ public final class HeadGeneration {
      * is told, the ring computes.
      */
     public void tell() {
-        for (Untold next = untold.poll(); next != null; next = untold.poll()) {
+        for (PendingDelta next = untold.poll(); next != null; next = untold.poll()) {
             sink.chances(next.chances);
             sink.delta(next.position, next.tokens, next.text);
         }
     }
 
     @SuppressWarnings("ArrayRecordComponent") // made here, handed to the sink, never compared
-    private record Untold(int position, int[] tokens, String text, List<TokenChance> chances) {}
+    private record PendingDelta(
+            int position, int[] tokens, String text, List<TokenLogprob> chances) {}
 
     private void append(int token) {
         if (known == tokens.length) {

@@ -42,13 +42,13 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     private final SessionDirectory directory;
     private final String workerId;
     private final Time time;
-    private final TokenDesk tokens;
+    private final TokenizerService tokens;
 
     public HeadService(String workerId, HeadHost host, SessionDirectory directory, Time time) {
         this.workerId = workerId;
         this.host = host;
         this.directory = directory;
-        this.tokens = new TokenDesk(host, directory);
+        this.tokens = new TokenizerService(host, directory);
         this.time = time;
     }
 
@@ -56,7 +56,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     public void run(RunRequest request, StreamObserver<GenerationEvent> observer) {
         var call = (ServerCallStreamObserver<GenerationEvent>) observer;
         switch (directory.admitHead(request.getTicket())) {
-            case SessionDirectory.Forged(Problem problem) -> refuse(call, problem);
+            case SessionDirectory.Invalid(Problem problem) -> refuse(call, problem);
             case SessionDirectory.Denied(_, Problem problem) -> refuse(call, problem);
             case SessionDirectory.Admitted(SealedTicket sealed) -> run(request, sealed, call);
         }
@@ -77,9 +77,9 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         }
         LocalDateTime now = date(askedAtMillis(request));
         try {
-            RunOrder order = RunOrder.of(request, ticket, model.get(), now);
-            EventStream events =
-                    new EventStream(call, model.get().vocabulary()::piece, epoch, forget);
+            PreparedRequest order = PreparedRequest.of(request, ticket, model.get(), now);
+            GenerationEventStream events =
+                    new GenerationEventStream(call, model.get().vocabulary()::piece, epoch, forget);
             call.setOnCancelHandler(() ->
                     later(
                             orphanMillis(request),
@@ -88,7 +88,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
                                 forget.run();
                             }));
             start(request, order, sealed, model.get(), events, call);
-        } catch (RunOrder.Rejected e) {
+        } catch (PreparedRequest.Rejected e) {
             forget.run();
             refuse(call, e.problem());
         }
@@ -96,10 +96,10 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
 
     private void start(
             RunRequest request,
-            RunOrder order,
+            PreparedRequest order,
             SealedTicket sealed,
             HeadHost.HeadModel model,
-            EventStream events,
+            GenerationEventStream events,
             ServerCallStreamObserver<GenerationEvent> call) {
         SessionId session = sealed.ticket().session();
         int epoch = sealed.ticket().epoch();
@@ -161,7 +161,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         switch (directory.namedHead(request.getTicket())) {
             case SessionDirectory.Admitted(SealedTicket sealed) -> stop(sealed.ticket());
             case SessionDirectory.Denied(SealedTicket sealed, Problem _) -> stop(sealed.ticket());
-            case SessionDirectory.Forged(Problem _) -> {}
+            case SessionDirectory.Invalid(Problem _) -> {}
         }
         answer.onNext(StopReply.getDefaultInstance());
         answer.onCompleted();
@@ -196,9 +196,10 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     }
 
     /** What tokens stand for: in chats also those that thoughts and calls are told apart by. */
-    private static Spelling spelling(RunRequest request, RunOrder order, HeadHost.HeadModel model) {
+    private static Detokenizer spelling(
+            RunRequest request, PreparedRequest order, HeadHost.HeadModel model) {
         return request.getRequest().hasChat()
-                ? ChatSpelling.of(
+                ? ChatDetokenizers.of(
                         model.chatTemplate(),
                         model.vocabulary(),
                         Conversation.tools(request.getRequest().getChat()),
@@ -207,7 +208,7 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     }
 
     private static GenerationEvent started(
-            RunRequest request, RunOrder order, Ticket ticket, HeadHost.HeadModel model) {
+            RunRequest request, PreparedRequest order, Ticket ticket, HeadHost.HeadModel model) {
         ChatTemplate template = model.chatTemplate();
         Started.Builder started =
                 Started.newBuilder()
@@ -219,8 +220,8 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
         if (request.getRequest().getChat().getToolsCount() > 0) {
             started.setCallSyntax(template.callSyntax().toWire());
         }
-        if (RunOrder.mayThink(request.getRequest())) {
-            ThoughtTags.of(template, model.vocabulary())
+        if (PreparedRequest.mayThink(request.getRequest())) {
+            ReasoningTags.of(template, model.vocabulary())
                     .map(tags -> tags.behind(order.prompt(), model.vocabulary()))
                     .ifPresent(started::setThoughts);
         }
@@ -228,7 +229,8 @@ public final class HeadService extends HeadGrpc.HeadImplBase {
     }
 
     private void refuse(ServerCallStreamObserver<GenerationEvent> call, Problem problem) {
-        EventStream events = new EventStream(call, _ -> new byte[0], new AtomicInteger(), () -> {});
+        GenerationEventStream events =
+                new GenerationEventStream(call, _ -> new byte[0], new AtomicInteger(), () -> {});
         call.setOnReadyHandler(events::drain);
         events.failed(problem, "");
     }

@@ -23,12 +23,12 @@ final class HistoryRewriter {
     /** The least invasive first. The last writes tool calls and results as plain text. */
     private static final List<UnaryOperator<List<ChatTurn>>> REWRITES =
             List.of(
-                    JoinedTurns::joined,
-                    JoinedTurns::withoutSystem,
-                    SingleCalls::of,
+                    MergedTurns::joined,
+                    MergedTurns::withoutSystem,
+                    SequentialToolCalls::of,
                     AlternatingTurns::of,
-                    turns -> SingleCalls.of(AlternatingTurns.of(turns)),
-                    turns -> JoinedTurns.withoutSystem(AlternatingTurns.of(turns)),
+                    turns -> SequentialToolCalls.of(AlternatingTurns.of(turns)),
+                    turns -> MergedTurns.withoutSystem(AlternatingTurns.of(turns)),
                     HistoryRewriter::plain);
 
     private static final String FIRST = "probe_of_first";
@@ -57,11 +57,11 @@ final class HistoryRewriter {
                                     new ChatTurn("assistant", "a"),
                                     new ChatTurn("system", SECOND),
                                     new ChatTurn("user", "v")),
-                            JoinedTurns::joined),
+                            MergedTurns::joined),
                     new Hazard(
                             turns -> isSystem(turns.getFirst()),
                             List.of(new ChatTurn("system", FIRST), USER),
-                            turns -> JoinedTurns.withoutSystem(AlternatingTurns.of(turns))),
+                            turns -> MergedTurns.withoutSystem(AlternatingTurns.of(turns))),
                     new Hazard(
                             HistoryRewriter::beginsWithCall,
                             List.of(calling(FIRST), result("0"), USER),
@@ -73,7 +73,7 @@ final class HistoryRewriter {
                                     calling(FIRST, SECOND),
                                     result("0"),
                                     result("1")),
-                            SingleCalls::of));
+                            SequentialToolCalls::of));
 
     private final Function<List<ChatTurn>, Rendering> template;
 
@@ -110,7 +110,8 @@ final class HistoryRewriter {
     }
 
     private static List<ChatTurn> plain(List<ChatTurn> turns) {
-        return JoinedTurns.withoutSystem(AlternatingTurns.of(SpokenTools.spoken(turns, List.of())));
+        return MergedTurns.withoutSystem(
+                AlternatingTurns.of(PlainTextTools.spoken(turns, List.of())));
     }
 
     /** The first form that renders, or the template's error for the original conversation. */

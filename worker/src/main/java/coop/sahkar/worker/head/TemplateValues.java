@@ -30,7 +30,7 @@ final class TemplateValues {
     private TemplateValues() {}
 
     /** How a template wants calls of functions to be given. */
-    enum Calls {
+    enum CallStyle {
         /** Arguments as maps, ids with nine characters: some templates take no others. */
         PARSED,
         /** Arguments as text. */
@@ -44,7 +44,8 @@ final class TemplateValues {
      *
      * @param inParts whether what they say is a list, of one text
      */
-    static List<Map<String, Object>> messages(List<ChatTurn> turns, Calls how, boolean inParts) {
+    static List<Map<String, Object>> messages(
+            List<ChatTurn> turns, CallStyle how, boolean inParts) {
         Map<String, String> ids = new HashMap<>();
         Map<String, String> names = new HashMap<>();
         List<Map<String, Object>> messages = new ArrayList<>(turns.size());
@@ -68,7 +69,7 @@ final class TemplateValues {
                 for (ChatTurn.Call call : turn.calls()) {
                     ids.put(
                             call.id(),
-                            how == Calls.NAMED
+                            how == CallStyle.NAMED
                                     ? "functions.%s:%d".formatted(call.name(), callCount)
                                     : "call%05d".formatted(callCount));
                     callCount++;
@@ -86,11 +87,11 @@ final class TemplateValues {
         return messages;
     }
 
-    private static Map<String, Object> call(ChatTurn.Call call, String id, Calls how) {
+    private static Map<String, Object> call(ChatTurn.Call call, String id, CallStyle how) {
         Map<String, Object> function = new LinkedHashMap<>();
         function.put("name", call.name());
         Map<?, ?> arguments = arguments(call.arguments());
-        function.put("arguments", how == Calls.WRITTEN ? json(arguments) : arguments);
+        function.put("arguments", how == CallStyle.WRITTEN ? json(arguments) : arguments);
         Map<String, Object> whole = new LinkedHashMap<>();
         whole.put("id", id);
         whole.put("type", "function");

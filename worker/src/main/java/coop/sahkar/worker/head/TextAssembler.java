@@ -14,7 +14,7 @@ import java.util.List;
  * an unfinished character; never more than the longest stop string and three bytes.
  */
 public final class TextAssembler {
-    private final Spelling spelling;
+    private final Detokenizer spelling;
     private final byte[][] stops;
     private long toSkip;
     private byte[] held = new byte[64];
@@ -32,7 +32,7 @@ public final class TextAssembler {
      * @param stops generation ends before the first of these that appears; none of them empty
      * @param deliveredBytes how much of the text, as UTF-8, the reader has already
      */
-    TextAssembler(Spelling spelling, List<String> stops, long deliveredBytes) {
+    TextAssembler(Detokenizer spelling, List<String> stops, long deliveredBytes) {
         this.spelling = spelling;
         this.stops =
                 stops.stream()

@@ -39,12 +39,14 @@ final class ToolProbe {
     private static final String VALUE =
             "\\s*:\\s*\\{\\s*\"probe_key\"\\s*:\\s*\"probe-of-value\"\\s*\\}";
 
-    /** As {@link ChannelText} reads it, which writes it between tags. */
+    /** As {@link HarmonyTranslator} reads it, which writes it between tags. */
     private static final String CHANNELLED =
             "to=functions\\.probe_tool.{0,64}<\\|message\\|>"
                     + "\\{\\s*\"probe_key\"\\s*:\\s*\"probe-of-value\"\\s*\\}";
 
-    /** What a call looks like that needs no {@link CallFormat}; the first that is found counts. */
+    /**
+     * What a call looks like that needs no {@link ToolCallFormat}; the first that is found counts.
+     */
     private static final Map<CallSyntax, Pattern> CALLS =
             new EnumMap<>(
                     Map.of(
@@ -58,15 +60,15 @@ final class ToolProbe {
                             CallSyntax.BARE,
                             Pattern.compile(NAME + "\"parameters\"" + VALUE)));
 
-    /** What {@link CallTranslator} makes of the call. */
+    /** What {@link ToolCallTranslator} makes of the call. */
     private static final Pattern TRANSLATED =
             Pattern.compile("<tool_call>\n" + NAME + "\"arguments\"" + VALUE + "}\n</tool_call>");
 
     private ToolProbe() {}
 
     /** Null if the template knows no calls, or writes them in a way we do not know. */
-    static @Nullable ToolUse of(ChatTemplate template) {
-        for (TemplateValues.Calls calls : TemplateValues.Calls.values()) {
+    static @Nullable ToolSupport of(ChatTemplate template) {
+        for (TemplateValues.CallStyle calls : TemplateValues.CallStyle.values()) {
             if (template.renderAsIs(
                                     TURNS,
                                     List.of(TOOL),
@@ -76,7 +78,7 @@ final class ToolProbe {
                                     Map.of())
                             instanceof ChatTemplate.Rendered(String text, _, _)
                     && text.contains("probe-of-result")) {
-                ToolUse found = in(text, calls);
+                ToolSupport found = in(text, calls);
                 if (found != null) {
                     return found;
                 }
@@ -85,26 +87,26 @@ final class ToolProbe {
         return null;
     }
 
-    private static @Nullable ToolUse in(String text, TemplateValues.Calls calls) {
+    private static @Nullable ToolSupport in(String text, TemplateValues.CallStyle calls) {
         boolean offers = text.contains(TOOL.description());
         for (Map.Entry<CallSyntax, Pattern> way : CALLS.entrySet()) {
             if (offers && way.getValue().matcher(text).find()) {
-                return new ToolUse(way.getKey(), null, calls, true, "");
+                return new ToolSupport(way.getKey(), null, calls, true, "");
             }
         }
-        for (CallFormat format : CallFormat.values()) {
+        for (ToolCallFormat format : ToolCallFormat.values()) {
             String example = example(text, format);
             if (!example.isEmpty()) {
-                return new ToolUse(CallSyntax.TAGGED, format, calls, offers, example);
+                return new ToolSupport(CallSyntax.TAGGED, format, calls, offers, example);
             }
         }
         return null;
     }
 
     /** The call as the template wrote it, with names for what it is about; empty if not found. */
-    private static String example(String text, CallFormat format) {
-        CallTranslator translator =
-                new CallTranslator(_ -> text.getBytes(UTF_8), format, List.of(TOOL));
+    private static String example(String text, ToolCallFormat format) {
+        ToolCallTranslator translator =
+                new ToolCallTranslator(_ -> text.getBytes(UTF_8), format, List.of(TOOL));
         String translated =
                 new String(translator.next(0), UTF_8) + new String(translator.rest(), UTF_8);
         Matcher call = TRANSLATED.matcher(translated);

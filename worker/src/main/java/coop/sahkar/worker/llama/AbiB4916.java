@@ -129,7 +129,7 @@ final class AbiB4916 extends LlamaAbi {
     }
 
     @Override
-    void fillContext(Struct params, ContextWish wish) {
+    void fillContext(Struct params, ContextConfig wish) {
         // Only recurrent models, which are refused, have as many sequences as this says. Others
         // have that many rows of logits cleared before each batch: at the tail of a small model
         // that took half a millisecond of each token.
@@ -148,7 +148,7 @@ final class AbiB4916 extends LlamaAbi {
      * variable (tinyBLAS), so two contexts that compute at once skip parts and give wrong numbers.
      */
     @Override
-    int decode(ContextCalls calls, MemorySegment context, MemorySegment batch) {
+    int decode(ContextBindings calls, MemorySegment context, MemorySegment batch) {
         TURN.lock();
         try {
             return super.decode(calls, context, batch);
@@ -159,7 +159,7 @@ final class AbiB4916 extends LlamaAbi {
 
     /** {@inheritDoc} Others may compute until its input has come. */
     @Override
-    int decodeLate(ContextCalls calls, MemorySegment context, MemorySegment batch) {
+    int decodeLate(ContextBindings calls, MemorySegment context, MemorySegment batch) {
         try {
             return super.decodeLate(calls, context, batch);
         } finally {

@@ -31,9 +31,9 @@ final class AbiVersioned extends LlamaAbi {
     private final MethodHandle remove;
     private final MethodHandle copy;
     private final MethodHandle penalties;
-    private final Version version;
+    private final LlamaVersion version;
 
-    AbiVersioned(Symbols symbols, Version version, ParameterLayout layout) {
+    AbiVersioned(Symbols symbols, LlamaVersion version, ParameterLayout layout) {
         super(symbols, layout.model(), layout.context());
         this.version = version;
         isRecurrent = symbols.of("llama_model_is_recurrent", JAVA_BOOLEAN, ADDRESS);
@@ -94,7 +94,7 @@ final class AbiVersioned extends LlamaAbi {
      * positions. Room for all positions in blocks with a {@link SlidingWindow}, too.
      */
     @Override
-    void fillContext(Struct params, ContextWish wish) {
+    void fillContext(Struct params, ContextConfig wish) {
         // It plans for one output of every sequence, and ends the process if that is not allowed.
         int outputs = Math.max(wish.options().maxRows(), wish.sequences());
         params.set("flash_attn_type", flashAttention(wish.options()) ? 1 : 0)

@@ -5,15 +5,15 @@ import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageShape;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 
 /** A {@code llama_batch} in native memory, filled again for each decode. */
 final class Batch {
-    private static final long COUNT = ContextCalls.BATCH.byteOffset(groupElement("n_tokens"));
-    private static final long HIDDEN = ContextCalls.BATCH.byteOffset(groupElement("embd"));
+    private static final long COUNT = ContextBindings.BATCH.byteOffset(groupElement("n_tokens"));
+    private static final long HIDDEN = ContextBindings.BATCH.byteOffset(groupElement("embd"));
 
     private final StageShape shape;
     private final boolean tokensOnly;
@@ -41,7 +41,7 @@ final class Batch {
             sequenceLists.setAtIndex(
                     ADDRESS, row, sequences.asSlice((long) row * Integer.BYTES, Integer.BYTES));
         }
-        struct = arena.allocate(ContextCalls.BATCH);
+        struct = arena.allocate(ContextBindings.BATCH);
         point("token", tokensOnly ? tokens : MemorySegment.NULL);
         point("pos", positions);
         point("n_seq_id", sequenceCounts);
@@ -50,11 +50,11 @@ final class Batch {
     }
 
     private void point(String field, MemorySegment target) {
-        struct.set(ADDRESS, ContextCalls.BATCH.byteOffset(groupElement(field)), target);
+        struct.set(ADDRESS, ContextBindings.BATCH.byteOffset(groupElement(field)), target);
     }
 
     /** Takes over rows that were checked; hidden states stay where they are. */
-    MemorySegment of(Rows rows) {
+    MemorySegment of(BatchInput rows) {
         int count = rows.count();
         struct.set(JAVA_INT, COUNT, count);
         MemorySegment.copy(rows.position, 0, positions, JAVA_INT, 0, count);

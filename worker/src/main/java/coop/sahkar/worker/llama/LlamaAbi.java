@@ -46,7 +46,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     /** Picks the ABI of a library, or refuses it. */
     static LlamaAbi of(Symbols symbols, String library) {
         if (symbols.has("llama_version") && symbols.has("llama_memory_seq_rm")) {
-            Version version = Version.of(symbols);
+            LlamaVersion version = LlamaVersion.of(symbols);
             for (ParameterLayout layout : ParameterLayout.of(version)) {
                 LlamaAbi abi = new AbiVersioned(symbols, version, layout);
                 if (abi.isAsExpected()) {
@@ -129,7 +129,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
     }
 
     /** Opens a context, or returns NULL when llama.cpp refuses; its log then says why. */
-    final MemorySegment openContext(MemorySegment model, ContextWish wish) {
+    final MemorySegment openContext(MemorySegment model, ContextConfig wish) {
         try (Arena arena = Arena.ofConfined()) {
             Struct params = contextDefaults(arena.allocate(contextLayout));
             StageOptions options = wish.options();
@@ -185,7 +185,7 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
         params.set("n_gpu_layers", gpuLayers);
     }
 
-    abstract void fillContext(Struct params, ContextWish wish);
+    abstract void fillContext(Struct params, ContextConfig wish);
 
     /** Whether contexts of such options use the library's flash attention. */
     boolean flashAttention(StageOptions options) {
@@ -203,12 +203,12 @@ abstract sealed class LlamaAbi permits AbiB4916, AbiVersioned {
      *
      * @return 0 for success, else llama.cpp's code
      */
-    int decode(ContextCalls calls, MemorySegment context, MemorySegment batch) {
+    int decode(ContextBindings calls, MemorySegment context, MemorySegment batch) {
         return calls.decode(context, batch);
     }
 
     /** The same for a batch whose input comes in the midst of it. */
-    int decodeLate(ContextCalls calls, MemorySegment context, MemorySegment batch) {
+    int decodeLate(ContextBindings calls, MemorySegment context, MemorySegment batch) {
         return calls.decode(context, batch);
     }
 

@@ -51,11 +51,11 @@ public final class LlamaLibrary {
     private final Symbols symbols;
     private final LlamaAbi abi;
     private final LlamaLog log;
-    private final ModelCalls models;
-    private final ContextCalls contexts;
-    private final SamplerCalls samplers;
+    private final ModelBindings models;
+    private final ContextBindings contexts;
+    private final SamplerBindings samplers;
 
-    private final @Nullable CardCalls cards;
+    private final @Nullable GgmlDevices cards;
     private final @Nullable Path drivers;
     private final List<String> backendFailures = new ArrayList<>();
     private boolean driversLoaded;
@@ -64,11 +64,11 @@ public final class LlamaLibrary {
     private LlamaLibrary(Symbols symbols, LlamaAbi abi, @Nullable Path folder) {
         this.symbols = symbols;
         this.abi = abi;
-        cards = abi instanceof AbiVersioned ? new CardCalls(symbols) : null;
+        cards = abi instanceof AbiVersioned ? new GgmlDevices(symbols) : null;
         drivers = folder == null ? null : folder.resolve("cards");
-        models = new ModelCalls(symbols);
-        contexts = new ContextCalls(symbols);
-        samplers = new SamplerCalls(symbols, abi);
+        models = new ModelBindings(symbols);
+        contexts = new ContextBindings(symbols);
+        samplers = new SamplerBindings(symbols, abi);
         log = LlamaLog.install(symbols, PROCESS);
     }
 
@@ -245,7 +245,7 @@ public final class LlamaLibrary {
      * The graphics cards that it can compute with now. What the distribution brings to drive them
      * is loaded at the first call, which takes memory and a moment. None, once one has failed.
      */
-    public synchronized List<Card> cards() throws StageException {
+    public synchronized List<Gpu> cards() throws StageException {
         if (cards == null || cardsFailed) {
             return List.of();
         }
@@ -281,7 +281,7 @@ public final class LlamaLibrary {
 
     /** Has this process begin anew, without cards, if one of their drivers ends it. */
     public void restartIfDriversFail() {
-        CrashRestart.arm(symbols, PROCESS);
+        GpuCrashRestart.arm(symbols, PROCESS);
     }
 
     /** Whether that was said. */
@@ -297,15 +297,15 @@ public final class LlamaLibrary {
         return log;
     }
 
-    ModelCalls models() {
+    ModelBindings models() {
         return models;
     }
 
-    ContextCalls contexts() {
+    ContextBindings contexts() {
         return contexts;
     }
 
-    SamplerCalls samplers() {
+    SamplerBindings samplers() {
         return samplers;
     }
 }

@@ -184,7 +184,8 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /**
-     * Positions of its {@link SlidingWindow}. A hybrid's {@link Checkpoints} keep what it needs.
+     * Positions of its {@link SlidingWindow}. A hybrid's {@link RecurrentCheckpoints} keep what it
+     * needs.
      */
     int window() {
         int positions = hybrid() ? 0 : library.abi().window(handle);
@@ -204,7 +205,7 @@ public final class LlamaModel implements AutoCloseable {
     }
 
     /** Opens a context; it counts as open until {@link #contextClosed}. */
-    synchronized MemorySegment openContext(ContextWish wish) throws StageException {
+    synchronized MemorySegment openContext(ContextConfig wish) throws StageException {
         MemorySegment context;
         LOADING.lock();
         try {

@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * come out the same on every tail. {@link PositionRandom} and {@link Candidates#draw} define it.
  */
 final class LlamaSampler implements TokenSampler {
-    private final SamplerCalls calls;
+    private final SamplerBindings calls;
     private final Candidates candidates;
     private final Sampling sampling;
     private final @Nullable MemorySegment bias;
@@ -38,7 +38,7 @@ final class LlamaSampler implements TokenSampler {
      * @param tokenText the text of a token, control tokens included
      */
     LlamaSampler(
-            SamplerCalls calls,
+            SamplerBindings calls,
             Candidates candidates,
             MemorySegment vocabulary,
             IntFunction<byte[]> tokenText,

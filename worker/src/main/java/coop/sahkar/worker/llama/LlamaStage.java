@@ -2,8 +2,8 @@ package coop.sahkar.worker.llama;
 
 import coop.sahkar.proto.Span;
 import coop.sahkar.proto.time.Time;
-import coop.sahkar.worker.engine.ParkedKv;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
+import coop.sahkar.worker.engine.OffloadedKv;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.Stage;
 import coop.sahkar.worker.engine.StageException;
@@ -43,16 +43,16 @@ public final class LlamaStage implements Stage {
     private final StageShape shape;
     private final String format;
     private final Batch batch;
-    private final RowCheck check;
-    private final LateInput late;
-    private final Entry entry;
-    private final HiddenTap tap;
+    private final RowValidator check;
+    private final DeferredInput late;
+    private final HiddenStateInjector entry;
+    private final HiddenStateTap tap;
     private final SlidingWindow window;
-    private final SavedSequences saved;
+    private final KvSerializer saved;
     private final @Nullable Candidates candidates;
 
     /** Only of a hybrid model. */
-    private final @Nullable Checkpoints checkpoints;
+    private final @Nullable RecurrentCheckpoints checkpoints;
 
     /** How many positions each sequence holds. */
     private final int[] lengths;
@@ -64,13 +64,13 @@ public final class LlamaStage implements Stage {
         boolean tail = span.isTail(blockCount);
         int vocabulary = span.isHead() || tail ? model.vocabulary().size() : 0;
         long hiddenBytes = (long) options.maxRows() * model.width() * Float.BYTES;
-        late = new LateInput(library.contexts(), model, span.isHead(), arena);
-        entry = Entry.of(model, span.isHead(), late);
+        late = new DeferredInput(library.contexts(), model, span.isHead(), arena);
+        entry = HiddenStateInjector.of(model, span.isHead(), late);
         late.overwrites(entry.overwrites());
         tap =
                 tail
-                        ? HiddenTap.ofNorm(library.contexts(), late, entry, hiddenBytes, arena)
-                        : HiddenTap.ofBlock(
+                        ? HiddenStateTap.ofNorm(library.contexts(), late, entry, hiddenBytes, arena)
+                        : HiddenStateTap.ofBlock(
                                 library.contexts(),
                                 model.metadata(EXIT_KEY).orElse(USUAL_EXIT)
                                         + "-"
@@ -82,10 +82,10 @@ public final class LlamaStage implements Stage {
         context = openContext(model, options, !tail).reinterpret(arena, null);
         checkpoints =
                 model.hybrid()
-                        ? new Checkpoints(library.abi(), context, options.maxSequences())
+                        ? new RecurrentCheckpoints(library.abi(), context, options.maxSequences())
                         : null;
         window = new SlidingWindow(library.abi(), context, model.window(), options.maxSequences());
-        saved = new SavedSequences(library, context, window);
+        saved = new KvSerializer(library, context, window);
         shape =
                 new StageShape(
                         span,
@@ -102,7 +102,7 @@ public final class LlamaStage implements Stage {
                                 options.kvType(),
                                 library.abi().flashAttention(options) ? " flash" : "");
         batch = new Batch(shape, span.isHead() || entry.overwrites(), arena);
-        check = new RowCheck(shape, model.mostPositions());
+        check = new RowValidator(shape, model.mostPositions());
         candidates = tail ? new Candidates(vocabulary, arena) : null;
         lengths = new int[options.maxSequences()];
     }
@@ -130,14 +130,14 @@ public final class LlamaStage implements Stage {
     private static int sequences(LlamaModel model, StageOptions options) {
         int served = options.maxSequences();
         int scratch = model.window() == SlidingWindow.NONE ? 0 : 1;
-        return model.hybrid() ? Checkpoints.sequences(served) : served + scratch;
+        return model.hybrid() ? RecurrentCheckpoints.sequences(served) : served + scratch;
     }
 
     private MemorySegment openContext(LlamaModel model, StageOptions options, boolean hiddenStates)
             throws StageException {
         try {
             return model.openContext(
-                    new ContextWish(
+                    new ContextConfig(
                             options,
                             sequences(model, options),
                             // A hybrid one would compute each sequence apart.
@@ -161,7 +161,7 @@ public final class LlamaStage implements Stage {
      * <p>Here a batch that fails leaves its sequences as they were.
      */
     @Override
-    public void compute(Rows rows) throws StageException {
+    public void compute(BatchInput rows) throws StageException {
         requireOwner();
         check.check(rows, lengths);
         if (checkpoints != null) {
@@ -203,11 +203,11 @@ public final class LlamaStage implements Stage {
     }
 
     @Override
-    public boolean anticipate(int sequence, Predicate<Rows> source, LongConsumer made)
+    public boolean anticipate(int sequence, Predicate<BatchInput> source, LongConsumer made)
             throws StageException {
         requireOwner();
         requireSequence(sequence);
-        Rows row = late.expect(sequence, lengths[sequence], shape.tail());
+        BatchInput row = late.expect(sequence, lengths[sequence], shape.tail());
         MemorySegment filled = batch.of(row);
         tap.arm(
                 shape.tail() ? 0 : row.hidden.byteSize(),
@@ -237,13 +237,13 @@ public final class LlamaStage implements Stage {
         return true;
     }
 
-    private void admit(Rows row) throws StageException {
+    private void admit(BatchInput row) throws StageException {
         check.check(row, lengths);
         library.abi().beforeComputing();
     }
 
     /** How many rows' hidden states are to come out. */
-    private int tapped(Rows rows) {
+    private int tapped(BatchInput rows) {
         if (!shape.tail()) {
             return rows.count();
         }
@@ -251,7 +251,7 @@ public final class LlamaStage implements Stage {
     }
 
     private int decode(MemorySegment filled, long hiddenBytes) {
-        tap.arm(hiddenBytes, HiddenTap.NOTHING);
+        tap.arm(hiddenBytes, HiddenStateTap.NOTHING);
         return library.abi().decode(library.contexts(), context, filled);
     }
 
@@ -262,7 +262,7 @@ public final class LlamaStage implements Stage {
     }
 
     /** Brings the sequences of a failed batch back to what they were. */
-    private void forget(Rows rows) {
+    private void forget(BatchInput rows) {
         for (int row = 0; row < rows.count(); row++) {
             cut(rows.sequence[row], lengths[rows.sequence[row]]);
         }
@@ -385,7 +385,7 @@ public final class LlamaStage implements Stage {
 
     /** {@inheritDoc} Outside the cache a hybrid model's sequence could not go back any more. */
     @Override
-    public @Nullable ParkedKv park(int sequence, long mostBytes) {
+    public @Nullable OffloadedKv park(int sequence, long mostBytes) {
         requireOwner();
         requireSequence(sequence);
         if (lengths[sequence] == 0 || checkpoints != null) {
@@ -395,7 +395,7 @@ public final class LlamaStage implements Stage {
         if (bytes <= 0 || bytes > mostBytes) {
             return null;
         }
-        LlamaParkedKv parked = new LlamaParkedKv(this, lengths[sequence], bytes);
+        LlamaOffloadedKv parked = new LlamaOffloadedKv(this, lengths[sequence], bytes);
         if (!saved.save(sequence, lengths[sequence], parked.state())) {
             parked.close();
             return null;
@@ -405,10 +405,10 @@ public final class LlamaStage implements Stage {
     }
 
     @Override
-    public boolean unpark(ParkedKv kept, int sequence) {
+    public boolean unpark(OffloadedKv kept, int sequence) {
         requireOwner();
         requireSequence(sequence);
-        if (!(kept instanceof LlamaParkedKv parked) || parked.stage() != this) {
+        if (!(kept instanceof LlamaOffloadedKv parked) || parked.stage() != this) {
             throw new IllegalArgumentException("the KV is not from this stage");
         }
         if (lengths[sequence] != 0) {
@@ -428,13 +428,13 @@ public final class LlamaStage implements Stage {
     }
 
     @Override
-    public @Nullable ParkedKv adopt(int positions, List<ByteBuffer> pieces) {
+    public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
         requireOwner();
         long bytes = pieces.stream().mapToLong(ByteBuffer::remaining).sum();
         if (checkpoints != null || positions < 1 || positions > shape.kvCells() || bytes == 0) {
             return null;
         }
-        LlamaParkedKv adopted = new LlamaParkedKv(this, positions, bytes);
+        LlamaOffloadedKv adopted = new LlamaOffloadedKv(this, positions, bytes);
         long at = 0;
         for (ByteBuffer piece : pieces) {
             MemorySegment from = MemorySegment.ofBuffer(piece);
@@ -448,7 +448,7 @@ public final class LlamaStage implements Stage {
         return null;
     }
 
-    private boolean restored(LlamaParkedKv parked, int sequence) {
+    private boolean restored(LlamaOffloadedKv parked, int sequence) {
         return saved.restore(parked.state(), parked.positions(), sequence);
     }
 

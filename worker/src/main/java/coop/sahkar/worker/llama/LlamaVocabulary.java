@@ -36,7 +36,7 @@ public final class LlamaVocabulary implements Vocabulary {
     private static final int CONTROL = 1 << 3;
     private static final int USER_DEFINED = 1 << 4;
 
-    private final ModelCalls calls;
+    private final ModelBindings calls;
     private final MemorySegment handle;
     private final int size;
     private final AtomicReferenceArray<byte[]> pieces;
@@ -44,7 +44,7 @@ public final class LlamaVocabulary implements Vocabulary {
     /** Read on first use, because only heads need them. Guarded by this. */
     private @Nullable Markers markers;
 
-    LlamaVocabulary(ModelCalls calls, MemorySegment handle) {
+    LlamaVocabulary(ModelBindings calls, MemorySegment handle) {
         this.calls = calls;
         this.handle = handle;
         size = calls.tokenCount(handle);
@@ -68,17 +68,17 @@ public final class LlamaVocabulary implements Vocabulary {
     /**
      * {@inheritDoc}
      *
-     * <p>A word of more than 16,384 letters is cut, see {@link Stretches}.
+     * <p>A word of more than 16,384 letters is cut, see {@link LongWords}.
      */
     @Override
     public int[] tokenize(String text, boolean addSpecial, boolean parseSpecial) {
-        if (!calls.cutsWordsByPattern(handle) || Stretches.longest(text) <= SAFE_STRETCH_CHARS) {
+        if (!calls.cutsWordsByPattern(handle) || LongWords.longest(text) <= SAFE_STRETCH_CHARS) {
             return tokenizePart(text, addSpecial, parseSpecial);
         }
         return onLargeStack(() -> {
             IntStream.Builder tokens = IntStream.builder();
             boolean special = addSpecial;
-            for (String part : Stretches.cut(text, MAX_STRETCH_CHARS)) {
+            for (String part : LongWords.cut(text, MAX_STRETCH_CHARS)) {
                 IntStream.of(tokenizePart(part, special, parseSpecial)).forEach(tokens);
                 special = false;
             }

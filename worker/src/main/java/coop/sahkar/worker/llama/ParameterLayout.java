@@ -20,7 +20,8 @@ import java.util.stream.Stream;
  * @param first the first release that may have it
  * @param end the first that cannot have it any more
  */
-record ParameterLayout(Version first, Version end, StructLayout model, StructLayout context) {
+record ParameterLayout(
+        LlamaVersion first, LlamaVersion end, StructLayout model, StructLayout context) {
     private static final StructLayout MODEL =
             structLayout(
                     ADDRESS.withName("devices"),
@@ -45,8 +46,8 @@ record ParameterLayout(Version first, Version end, StructLayout model, StructLay
 
     static final ParameterLayout V0_5 =
             of(
-                    new Version(0, 5, 0),
-                    new Version(0, 7, 0),
+                    new LlamaVersion(0, 5, 0),
+                    new LlamaVersion(0, 7, 0),
                     List.of(JAVA_FLOAT.withName("defrag_thold")),
                     List.of(),
                     List.of());
@@ -54,8 +55,8 @@ record ParameterLayout(Version first, Version end, StructLayout model, StructLay
     /** Eight bytes more, 0 unless set; v0.7 and v0.9 have them. */
     static final ParameterLayout V0_7 =
             of(
-                    new Version(0, 6, 0),
-                    new Version(1, 0, 0),
+                    new LlamaVersion(0, 6, 0),
+                    new LlamaVersion(1, 0, 0),
                     List.of(JAVA_FLOAT.withName("defrag_thold")),
                     List.of(),
                     List.of(JAVA_LONG.withName("new_in_v0_7")));
@@ -63,8 +64,8 @@ record ParameterLayout(Version first, Version end, StructLayout model, StructLay
     /** From here on a layout lasts as long as the first number does. */
     static final ParameterLayout V1 =
             of(
-                    new Version(1, 0, 0),
-                    new Version(2, 0, 0),
+                    new LlamaVersion(1, 0, 0),
+                    new LlamaVersion(2, 0, 0),
                     List.of(paddingLayout(4)),
                     List.of(
                             JAVA_LONG.withName("moe_cache_size"),
@@ -80,8 +81,8 @@ record ParameterLayout(Version first, Version end, StructLayout model, StructLay
      * @param afterAbort what follows the callback that ends a computation
      */
     private static ParameterLayout of(
-            Version first,
-            Version end,
+            LlamaVersion first,
+            LlamaVersion end,
             List<MemoryLayout> afterYarn,
             List<MemoryLayout> afterTypes,
             List<MemoryLayout> afterAbort) {
@@ -144,7 +145,7 @@ record ParameterLayout(Version first, Version end, StructLayout model, StructLay
     }
 
     /** Those that a release may have: none, if it is not known. */
-    static List<ParameterLayout> of(Version version) {
+    static List<ParameterLayout> of(LlamaVersion version) {
         return Stream.of(V0_5, V0_7, V1)
                 .filter(l -> version.compareTo(l.first) >= 0 && version.compareTo(l.end) < 0)
                 .toList();

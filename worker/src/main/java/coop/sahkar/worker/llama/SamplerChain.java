@@ -29,7 +29,7 @@ final class SamplerChain implements AutoCloseable {
         void apply(int position, int[] history);
     }
 
-    private final SamplerCalls calls;
+    private final SamplerBindings calls;
     private final Candidates candidates;
     private final Sampling sampling;
     private final Sampling.Extended extended;
@@ -40,7 +40,7 @@ final class SamplerChain implements AutoCloseable {
      * @param tokenText the text of a token, control tokens included
      */
     SamplerChain(
-            SamplerCalls calls,
+            SamplerBindings calls,
             Candidates candidates,
             IntFunction<byte[]> tokenText,
             Sampling sampling) {
@@ -81,7 +81,7 @@ final class SamplerChain implements AutoCloseable {
 
     private boolean isOn(SamplerType type) {
         return switch (type) {
-            case PENALTIES -> Penalties.areOn(sampling);
+            case PENALTIES -> PenaltySampler.areOn(sampling);
             case DRY -> extended.dry().multiplier() > 0;
             case TOP_N_SIGMA -> extended.topNSigma() > 0;
             case TOP_K -> sampling.topK() > 0;
@@ -129,7 +129,7 @@ final class SamplerChain implements AutoCloseable {
     }
 
     private Step penalties() {
-        Penalties penalties = new Penalties(calls, candidates.vocabulary(), sampling);
+        PenaltySampler penalties = new PenaltySampler(calls, candidates.vocabulary(), sampling);
         cleanup.add(penalties::close);
         return (position, history) -> penalties.apply(candidates.array(), position, history);
     }

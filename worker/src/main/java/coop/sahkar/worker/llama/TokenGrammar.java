@@ -14,7 +14,7 @@ import java.util.Arrays;
 final class TokenGrammar implements AutoCloseable {
     private static final String ROOT = "root ::= ";
 
-    private final SamplerCalls calls;
+    private final SamplerBindings calls;
     private final Candidates candidates;
     private final MemorySegment sampler;
     private final int from;
@@ -27,7 +27,7 @@ final class TokenGrammar implements AutoCloseable {
      * @throws IllegalArgumentException if llama.cpp cannot read it
      */
     TokenGrammar(
-            SamplerCalls calls,
+            SamplerBindings calls,
             MemorySegment vocabulary,
             Candidates candidates,
             Sampling sampling) {

@@ -39,7 +39,7 @@ final class RelayListener {
     private final String coordinator;
     private final InetSocketAddress own;
     private final Supplier<ByteString> token;
-    private final CarriedSockets sockets;
+    private final RelayedSockets sockets;
     private final ScheduledExecutorService thread;
     private final ManagedChannel channel;
     private long waitMillis = FIRST_WAIT_MILLIS;
@@ -51,7 +51,7 @@ final class RelayListener {
             String coordinator,
             InetSocketAddress own,
             Supplier<ByteString> token,
-            CarriedSockets sockets,
+            RelayedSockets sockets,
             ScheduledExecutorService thread,
             Time time) {
         this.time = time;
@@ -86,7 +86,7 @@ final class RelayListener {
                                     .setWorkerId(workerId)
                                     .setToken(token.get())
                                     .build(),
-                            new Calls());
+                            new CallObserver());
         }
     }
 
@@ -128,7 +128,8 @@ final class RelayListener {
     }
 
     /** What the coordinator says. Each is handed to the thread. */
-    private final class Calls implements ClientResponseObserver<RelayAttachRequest, RelayCall> {
+    private final class CallObserver
+            implements ClientResponseObserver<RelayAttachRequest, RelayCall> {
         private @Nullable ClientCallStreamObserver<RelayAttachRequest> stream;
 
         @Override

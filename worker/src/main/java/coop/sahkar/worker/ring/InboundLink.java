@@ -32,7 +32,7 @@ import org.slf4j.LoggerFactory;
 final class InboundLink implements SocketLink.Owner {
     private static final Logger log = LoggerFactory.getLogger(InboundLink.class);
 
-    private final RingService service;
+    private final InboundLinks service;
     private final SocketLink socket;
     private final Queue<Delivery> undelivered = new ArrayDeque<>(); // guarded by this
     private @Nullable HiddenCodec codec;
@@ -40,7 +40,7 @@ final class InboundLink implements SocketLink.Owner {
     private volatile @Nullable String sender;
     private boolean ended; // guarded by this
 
-    InboundLink(RingService service, SocketLink socket) {
+    InboundLink(InboundLinks service, SocketLink socket) {
         this.service = service;
         this.socket = socket;
     }

@@ -55,7 +55,7 @@ final class OutboundLink {
     private final BiConsumer<OutboundLink, String> onBroken;
 
     // All below: guarded by this.
-    private final Queue<Addressed> queue = new ArrayDeque<>();
+    private final Queue<AddressedMessage> queue = new ArrayDeque<>();
     private long queuedBytes;
     private CompletableFuture<@Nullable Void> flushed = CompletableFuture.completedFuture(null);
     private State state = State.DIALLING;
@@ -107,8 +107,8 @@ final class OutboundLink {
      * @param tls encrypts the link; null in the open
      */
     void dial(
-            RingLoop loop,
-            LentLinks lent,
+            RingEventLoop loop,
+            PolledLinks lent,
             InetSocketAddress address,
             List<HiddenCodec> codecs,
             @Nullable SslContext tls) {
@@ -153,10 +153,10 @@ final class OutboundLink {
     }
 
     /** Sends or queues; does nothing on a broken link, whose breaking was told already. */
-    void send(Addressed message) {
+    void send(AddressedMessage message) {
         String overflow;
         synchronized (this) {
-            carriesKv |= message.message() instanceof StageMessage.KvPart;
+            carriesKv |= message.message() instanceof StageMessage.KvChunk;
             switch (state) {
                 case BROKEN -> {
                     return;
@@ -176,8 +176,8 @@ final class OutboundLink {
         }
     }
 
-    private @Nullable String enqueue(Addressed message) {
-        long bytes = MessagePublisher.queuedBytes(message.message());
+    private @Nullable String enqueue(AddressedMessage message) {
+        long bytes = RingMessageEncoder.queuedBytes(message.message());
         if (queue.size() >= options.maxQueuedMessages()
                 || queuedBytes + bytes > options.maxQueuedBytes()) {
             return "%d messages (%d bytes) wait for it, which is as much as may"
@@ -191,17 +191,17 @@ final class OutboundLink {
         return null;
     }
 
-    private void write(Addressed message) {
+    private void write(AddressedMessage message) {
         if (socket != null) {
-            socket.send(MessagePublisher.toWire(message, codec));
+            socket.send(RingMessageEncoder.toWire(message, codec));
             counters.sent.increment();
         }
     }
 
     private synchronized void drain() {
         while (state == State.OPEN && !queue.isEmpty() && socket != null && socket.ready()) {
-            Addressed message = queue.remove();
-            queuedBytes -= MessagePublisher.queuedBytes(message.message());
+            AddressedMessage message = queue.remove();
+            queuedBytes -= RingMessageEncoder.queuedBytes(message.message());
             write(message);
         }
         if (queue.isEmpty()) {

@@ -23,11 +23,11 @@ public final class Ring implements AutoCloseable {
     private final Transport transport;
     private final RingCounters counters = new RingCounters();
     private final SessionDirectory directory;
-    private final RingLoop loop = new RingLoop();
-    private final LentLinks lent = new LentLinks();
-    private final RingLinks links;
+    private final RingEventLoop loop = new RingEventLoop();
+    private final PolledLinks lent = new PolledLinks();
+    private final OutboundLinks links;
     private final ScheduledExecutorService scheduler;
-    private final RingService service;
+    private final InboundLinks service;
     private @Nullable RingServer server;
 
     /**
@@ -39,7 +39,7 @@ public final class Ring implements AutoCloseable {
     public Ring(
             RingOptions options,
             Function<String, @Nullable PublicKey> keys,
-            RelayPath relay,
+            RelayConnector relay,
             Transport transport,
             Time time) {
         this.time = time;
@@ -48,14 +48,14 @@ public final class Ring implements AutoCloseable {
         this.directory = new SessionDirectory(options, keys, PoolClock.from(time));
         this.scheduler = time.newScheduler("ring-timer");
         this.links =
-                new RingLinks(
+                new OutboundLinks(
                         options, directory, counters, scheduler, time, loop, lent, relay,
                         transport);
         this.service =
-                new RingService(
+                new InboundLinks(
                         options,
                         directory,
-                        new MessageAdapter(options.workerId(), directory, links, counters),
+                        new RingMessageDecoder(options.workerId(), directory, links, counters),
                         counters,
                         scheduler,
                         lent,

@@ -51,7 +51,7 @@ public final class RingServer implements AutoCloseable {
      */
     static RingServer start(
             RingOptions options,
-            RingLoop loop,
+            RingEventLoop loop,
             Supplier<SocketLink> links,
             InetSocketAddress bind,
             List<BindableService> services,
@@ -65,8 +65,8 @@ public final class RingServer implements AutoCloseable {
         NettyServerBuilder builder =
                 loop.serving(NettyServerBuilder.forAddress(bind))
                         .executor(pool)
-                        .callExecutor(new PingsDirect())
-                        .protocolNegotiator(new FirstBytes(links, transport, counters, time))
+                        .callExecutor(new DirectPingExecutor())
+                        .protocolNegotiator(new ProtocolSniffer(links, transport, counters, time))
                         .handshakeTimeout(
                                 time.stretch(options.dialTimeoutMillis()), TimeUnit.MILLISECONDS)
                         .maxInboundMessageSize(Limits.MAX_MESSAGE_BYTES)
@@ -126,7 +126,7 @@ public final class RingServer implements AutoCloseable {
         }
     }
 
-    private static final class PingsDirect implements ServerCallExecutorSupplier {
+    private static final class DirectPingExecutor implements ServerCallExecutorSupplier {
         private static final String PING = PeerGrpc.getPingMethod().getFullMethodName();
 
         @Override

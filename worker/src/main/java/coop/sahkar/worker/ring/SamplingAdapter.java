@@ -37,7 +37,7 @@ public final class SamplingAdapter {
                 wire.getGrammarFrom(),
                 wire.getEmbedding(),
                 new Sampling.Forced(wire.getForcedFrom(), List.copyOf(wire.getForcedList())),
-                new Sampling.Ends(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()),
+                new Sampling.Stop(List.copyOf(wire.getStopTokensList()), wire.getMinTokens()),
                 fromWire(wire.getExtended()));
     }
 
@@ -147,7 +147,7 @@ public final class SamplingAdapter {
                 .map(fault -> Problem.inField("grammar", "The grammar " + fault + "."));
     }
 
-    private static Optional<Problem> ends(Sampling.Ends ends, int vocabulary) {
+    private static Optional<Problem> ends(Sampling.Stop ends, int vocabulary) {
         boolean few = ends.tokens().size() <= Limits.MAX_LOGIT_BIAS;
         if (!few || !areKnown(ends.tokens(), vocabulary)) {
             return Optional.of(

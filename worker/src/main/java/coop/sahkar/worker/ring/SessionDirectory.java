@@ -34,7 +34,7 @@ public final class SessionDirectory {
     private final Function<String, @Nullable PublicKey> keys;
     private final PoolClock clock;
     private final Map<ShardKey, Shard> shards = new ConcurrentHashMap<>();
-    private final Map<SessionId, SessionPlaces> sessions = new ConcurrentHashMap<>();
+    private final Map<SessionId, SessionStages> sessions = new ConcurrentHashMap<>();
 
     private record ShardKey(String modelId, Span span) {}
 
@@ -50,19 +50,19 @@ public final class SessionDirectory {
     public record Denied(SealedTicket ticket, Problem problem) implements Admission {}
 
     /** The ticket proves nothing. */
-    public record Forged(Problem problem) implements Admission {}
+    public record Invalid(Problem problem) implements Admission {}
 
     /** What became of a head's probe. */
-    sealed interface Probed {}
+    sealed interface StageLookup {}
 
     /** It is for this stage. */
-    record ProbeFor(SealedTicket ticket, StageInbox inbox) implements Probed {}
+    record StageFound(SealedTicket ticket, StageInbox inbox) implements StageLookup {}
 
     /** The stage is not served here any more; the head should be told. */
-    record NotHere(SealedTicket ticket, Problem problem) implements Probed {}
+    record StageMissing(SealedTicket ticket, Problem problem) implements StageLookup {}
 
     /** The sender may not probe here. */
-    record Strange(Problem problem) implements Probed {}
+    record Unauthorized(Problem problem) implements StageLookup {}
 
     /**
      * @param keys public key of a key id, or null
@@ -101,12 +101,12 @@ public final class SessionDirectory {
     /** Checks a ticket whose route begins at this worker, and enters nothing. */
     public Admission namedHead(SignedTicket wire) {
         return switch (Tickets.open(wire, keys, clock.earliestUnixMillis())) {
-            case Tickets.Refused refused -> new Forged(refused.problem());
+            case Tickets.Refused refused -> new Invalid(refused.problem());
             case Tickets.Expired(SealedTicket sealed, Problem problem) ->
                     new Denied(sealed, problem);
             case Tickets.Valid(SealedTicket sealed) ->
                     place(sealed.ticket(), 0, workerId)
-                            .<Admission>map(Forged::new)
+                            .<Admission>map(Invalid::new)
                             .orElseGet(() -> new Admitted(sealed));
         };
     }
@@ -119,7 +119,7 @@ public final class SessionDirectory {
      */
     Admission admitBehind(SignedTicket wire, int stage, String sender, Sampling sampling) {
         if (stage < 1) {
-            return new Forged(
+            return new Invalid(
                     Problem.of(
                             Problem.Kind.PROTOCOL,
                             "Only coordinators open sessions at stage 0; the stage was %s."
@@ -133,15 +133,15 @@ public final class SessionDirectory {
      *
      * @param sender must be the head of the ticket's route
      */
-    Probed probed(SignedTicket wire, int stage, String sender) {
+    StageLookup probed(SignedTicket wire, int stage, String sender) {
         return switch (Tickets.open(wire, keys, clock.earliestUnixMillis())) {
-            case Tickets.Refused refused -> new Strange(refused.problem());
+            case Tickets.Refused refused -> new Unauthorized(refused.problem());
             case Tickets.Expired(SealedTicket sealed, Problem _) -> probed(sealed, stage, sender);
             case Tickets.Valid(SealedTicket sealed) -> probed(sealed, stage, sender);
         };
     }
 
-    private Probed probed(SealedTicket sealed, int stage, String sender) {
+    private StageLookup probed(SealedTicket sealed, int stage, String sender) {
         Ticket ticket = sealed.ticket();
         boolean ours =
                 stage > 0
@@ -149,7 +149,7 @@ public final class SessionDirectory {
                         && ticket.stages().get(stage).workerId().equals(workerId)
                         && ticket.head().workerId().equals(sender);
         if (!ours) {
-            return new Strange(
+            return new Unauthorized(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
                             "Worker %s probes a stage which by its ticket it may not."
@@ -158,8 +158,8 @@ public final class SessionDirectory {
         Span span = ticket.stages().get(stage).span();
         Shard shard = shards.get(new ShardKey(ticket.modelId(), span));
         return shard == null
-                ? new NotHere(sealed, notHere(sealed, span))
-                : new ProbeFor(sealed, shard.inbox());
+                ? new StageMissing(sealed, notHere(sealed, span))
+                : new StageFound(sealed, shard.inbox());
     }
 
     /**
@@ -167,7 +167,7 @@ public final class SessionDirectory {
      *
      * @param sender must be that stage of the ticket's route
      */
-    Probed wanted(SignedTicket wire, int stage, String sender) {
+    StageLookup wanted(SignedTicket wire, int stage, String sender) {
         SealedTicket sealed = genuine(wire);
         boolean theirs =
                 sealed != null
@@ -175,7 +175,7 @@ public final class SessionDirectory {
                         && stage < sealed.ticket().stages().size()
                         && sealed.ticket().stages().get(stage).workerId().equals(sender);
         if (sealed == null || !theirs) {
-            return new Strange(
+            return new Unauthorized(
                     Problem.of(
                             Problem.Kind.UNAUTHORIZED,
                             "Worker %s asks for KV which by its ticket it may not have."
@@ -184,8 +184,8 @@ public final class SessionDirectory {
         Span span = sealed.ticket().stages().get(stage).span();
         Shard shard = shards.get(new ShardKey(sealed.ticket().modelId(), span));
         return shard == null
-                ? new NotHere(sealed, notHere(sealed, span))
-                : new ProbeFor(sealed, shard.inbox());
+                ? new StageMissing(sealed, notHere(sealed, span))
+                : new StageFound(sealed, shard.inbox());
     }
 
     /** A ticket that a coordinator has signed, in time or not; null if none has. */
@@ -200,14 +200,14 @@ public final class SessionDirectory {
     private Admission admit(
             SignedTicket wire, int stage, String sender, @Nullable Sampling sampling) {
         return switch (Tickets.open(wire, keys, clock.earliestUnixMillis())) {
-            case Tickets.Refused refused -> new Forged(refused.problem());
+            case Tickets.Refused refused -> new Invalid(refused.problem());
             case Tickets.Expired(SealedTicket sealed, Problem problem) ->
                     place(sealed.ticket(), stage, sender)
-                            .<Admission>map(Forged::new)
+                            .<Admission>map(Invalid::new)
                             .orElseGet(() -> new Denied(sealed, problem));
             case Tickets.Valid(SealedTicket sealed) ->
                     place(sealed.ticket(), stage, sender)
-                            .<Admission>map(Forged::new)
+                            .<Admission>map(Invalid::new)
                             .orElseGet(() -> enter(sealed, stage, sampling));
         };
     }
@@ -246,7 +246,7 @@ public final class SessionDirectory {
         if (sampling != null) {
             Optional<Problem> wrong = SamplingAdapter.check(sampling, shard.shape().vocabulary());
             if (wrong.isPresent()) {
-                return new Forged(wrong.get());
+                return new Invalid(wrong.get());
             }
         }
         if (sessions.size() >= maxSessions && !sessions.containsKey(ticket.session())) {
@@ -256,7 +256,7 @@ public final class SessionDirectory {
                 new RingSession(
                         sealed, stage, shard.shape(), shard.inbox(), clock.monotonicMillis());
         List<RingSession> left = new ArrayList<>();
-        SessionPlaces now =
+        SessionStages now =
                 sessions.compute(ticket.session(), (_, known) -> entered(known, session, left));
         left.forEach(SessionDirectory::leave);
         boolean again = stage > 0 && now.find(ticket.epoch(), session.firstBlock()) != null;
@@ -268,14 +268,14 @@ public final class SessionDirectory {
     /**
      * @param left takes the stages whose place it is no more
      */
-    private static SessionPlaces entered(
-            @Nullable SessionPlaces known, RingSession opened, List<RingSession> left) {
-        SessionPlaces before = known == null ? SessionPlaces.NONE : known;
+    private static SessionStages entered(
+            @Nullable SessionStages known, RingSession opened, List<RingSession> left) {
+        SessionStages before = known == null ? SessionStages.NONE : known;
         int epoch = opened.ticket.epoch();
         if (before.epoch() > epoch || before.find(epoch, opened.firstBlock()) != null) {
             return before;
         }
-        SessionPlaces after = before.with(opened);
+        SessionStages after = before.with(opened);
         for (RingSession session : before.all()) {
             if (after.all().stream().noneMatch(s -> s.inbox.equals(session.inbox))) {
                 left.add(session);
@@ -315,10 +315,10 @@ public final class SessionDirectory {
     /**
      * The session if it is open at this worker in exactly this epoch.
      *
-     * @param firstBlock of the stage that is meant, or {@link SessionPlaces#ANY}
+     * @param firstBlock of the stage that is meant, or {@link SessionStages#ANY}
      */
     @Nullable RingSession find(SessionId id, int epoch, int firstBlock) {
-        SessionPlaces places = sessions.get(id);
+        SessionStages places = sessions.get(id);
         RingSession session = places == null ? null : places.find(epoch, firstBlock);
         if (session != null) {
             session.lastUsedMillis = clock.monotonicMillis();

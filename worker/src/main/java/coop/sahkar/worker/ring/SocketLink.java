@@ -24,9 +24,9 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One end of a connection between two workers. It carries messages as {@link FrameBytes} cuts them,
- * and hands over one for each {@link #request}: who does not ask is not read from, and TCP holds
- * the sender back.
+ * One end of a connection between two workers. It carries messages as {@link MessageFramer} cuts
+ * them, and hands over one for each {@link #request}: who does not ask is not read from, and TCP
+ * holds the sender back.
  *
  * <p>Two things are done without the network's thread, because waking a thread takes longer than
  * the rest of a hop. Whoever sends writes to the socket at once, unless bytes wait already. And
@@ -61,7 +61,7 @@ final class SocketLink extends ChannelDuplexHandler {
     }
 
     /** Who reads. */
-    private enum Reading {
+    private enum ReadMode {
         /** Nobody; nothing is asked for. */
         NOBODY,
         /** The network's thread. */
@@ -72,15 +72,15 @@ final class SocketLink extends ChannelDuplexHandler {
 
     private final Time time;
     private final RingOptions options;
-    private final LentLinks lent;
+    private final PolledLinks lent;
     private final Object out = new Object();
     private @Nullable ByteBuffer scratch; // guarded by out
     private long waitingBytes; // guarded by out
     private boolean finishing; // guarded by out
     private volatile long saidNanos;
 
-    private final FrameBytes in = new FrameBytes(); // guarded by this, like all below
-    private Reading reading = Reading.NOBODY;
+    private final MessageFramer in = new MessageFramer(); // guarded by this, like all below
+    private ReadMode reading = ReadMode.NOBODY;
     private boolean wanted;
     private boolean pumping;
     private boolean ended;
@@ -93,7 +93,7 @@ final class SocketLink extends ChannelDuplexHandler {
     private volatile @Nullable SocketChannel direct;
     private volatile String endReason = "it closed the link";
 
-    SocketLink(RingOptions options, LentLinks lent, Time time) {
+    SocketLink(RingOptions options, PolledLinks lent, Time time) {
         this.time = time;
         this.options = options;
         this.lent = lent;
@@ -191,7 +191,7 @@ final class SocketLink extends ChannelDuplexHandler {
         Owner to = owner;
         StageInbox engine = direct == null || to == null ? null : to.borrower();
         if (engine != null) {
-            reading = Reading.LENT;
+            reading = ReadMode.LENT;
             if (!engine.equals(borrower)) {
                 borrower = engine;
                 lent.add(this);
@@ -199,7 +199,7 @@ final class SocketLink extends ChannelDuplexHandler {
                     toNetwork();
                 }
             }
-        } else if (reading != Reading.NETWORK) {
+        } else if (reading != ReadMode.NETWORK) {
             toNetwork();
         }
     }
@@ -209,7 +209,7 @@ final class SocketLink extends ChannelDuplexHandler {
             borrower = null;
             lent.remove(this);
         }
-        reading = Reading.NETWORK;
+        reading = ReadMode.NETWORK;
         heardNanos = time.nanoTime(); // before, nobody listened
         askNetwork();
     }
@@ -231,7 +231,7 @@ final class SocketLink extends ChannelDuplexHandler {
     boolean poll() {
         synchronized (this) {
             SocketChannel socket = direct;
-            if (reading != Reading.LENT || socket == null) {
+            if (reading != ReadMode.LENT || socket == null) {
                 return false;
             }
             int count;
@@ -255,7 +255,7 @@ final class SocketLink extends ChannelDuplexHandler {
 
     /** The network's thread watches the link again. */
     synchronized void takeBack() {
-        if (reading == Reading.LENT) {
+        if (reading == ReadMode.LENT) {
             toNetwork();
         }
     }
@@ -282,7 +282,7 @@ final class SocketLink extends ChannelDuplexHandler {
     public void channelReadComplete(ChannelHandlerContext ctx) {
         synchronized (this) {
             asked = false;
-            reading = Reading.NOBODY;
+            reading = ReadMode.NOBODY;
         }
         pump();
     }
@@ -298,8 +298,8 @@ final class SocketLink extends ChannelDuplexHandler {
     void send(MessageLite message) {
         int size = message.getSerializedSize();
         synchronized (out) {
-            ByteBuffer bytes = room(size + FrameBytes.HEADER_BYTES);
-            FrameBytes.write(message, size, bytes);
+            ByteBuffer bytes = room(size + MessageFramer.HEADER_BYTES);
+            MessageFramer.write(message, size, bytes);
             write(bytes.flip());
         }
     }
@@ -367,7 +367,7 @@ final class SocketLink extends ChannelDuplexHandler {
         }
         synchronized (this) {
             ended = true;
-            reading = Reading.NOBODY;
+            reading = ReadMode.NOBODY;
         }
         ctx.executor().execute(() -> shutDown(ctx));
         return ctx.channel().closeFuture();
@@ -405,7 +405,7 @@ final class SocketLink extends ChannelDuplexHandler {
         long now = time.nanoTime();
         if (now - saidNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis() / 2)) {
             synchronized (out) {
-                write(ByteBuffer.allocate(FrameBytes.HEADER_BYTES));
+                write(ByteBuffer.allocate(MessageFramer.HEADER_BYTES));
             }
         }
         long most =
@@ -413,11 +413,11 @@ final class SocketLink extends ChannelDuplexHandler {
         boolean silent;
         synchronized (this) {
             silent =
-                    reading == Reading.NETWORK
+                    reading == ReadMode.NETWORK
                             && now - heardNanos > TimeUnit.MILLISECONDS.toNanos(most);
             boolean forgotten =
                     now - heardNanos > TimeUnit.MILLISECONDS.toNanos(options.keepAliveMillis());
-            if (reading == Reading.LENT && forgotten) {
+            if (reading == ReadMode.LENT && forgotten) {
                 toNetwork();
             }
         }

@@ -1,8 +1,8 @@
 package coop.sahkar.worker.simulate;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.engine.ParkedKv;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
+import coop.sahkar.worker.engine.OffloadedKv;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.Stage;
 import coop.sahkar.worker.engine.StageException;
@@ -142,7 +142,7 @@ public class ArithmeticStage implements Stage {
     }
 
     @Override
-    public void compute(Rows rows) throws StageException {
+    public void compute(BatchInput rows) throws StageException {
         if (rows.count() < 1 || rows.count() > shape.maxRows()) {
             throw new IllegalStateException("a batch of " + rows.count() + " rows");
         }
@@ -206,20 +206,20 @@ public class ArithmeticStage implements Stage {
     }
 
     @Override
-    public @Nullable ParkedKv park(int sequence, long mostBytes) {
+    public @Nullable OffloadedKv park(int sequence, long mostBytes) {
         List<long[]> cells = kv.get(sequence);
         long bytes = cells.size() * Math.max(bytesPerPosition(), stateBytes());
         if (cells.isEmpty() || bytes > mostBytes) {
             return null;
         }
         parked++;
-        Parked taken = new Parked(List.copyOf(cells), bytes);
+        Offloaded taken = new Offloaded(List.copyOf(cells), bytes);
         cells.clear();
         return taken;
     }
 
     @Override
-    public boolean unpark(ParkedKv kept, int sequence) {
+    public boolean unpark(OffloadedKv kept, int sequence) {
         List<long[]> cells = kv.get(sequence);
         if (!cells.isEmpty()) {
             throw new IllegalStateException("KV is put back over positions");
@@ -227,7 +227,7 @@ public class ArithmeticStage implements Stage {
         if (usedCells() + kept.positions() > shape.kvCells()) {
             return false;
         }
-        cells.addAll(((Parked) kept).cells);
+        cells.addAll(((Offloaded) kept).cells);
         begun[sequence] = 0;
         return true;
     }
@@ -243,7 +243,7 @@ public class ArithmeticStage implements Stage {
     }
 
     @Override
-    public @Nullable ParkedKv adopt(int positions, List<ByteBuffer> pieces) {
+    public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
         long bytes = pieces.stream().mapToLong(ByteBuffer::remaining).sum();
         if (positions < 1 || bytes != positions * Math.max(bytesPerPosition(), stateBytes())) {
             return null;
@@ -260,7 +260,7 @@ public class ArithmeticStage implements Stage {
             cells.add(cell);
         }
         parked++;
-        return new Parked(cells, bytes);
+        return new Offloaded(cells, bytes);
     }
 
     /** Memory that a position takes outside the cache. */
@@ -268,11 +268,11 @@ public class ArithmeticStage implements Stage {
         return (long) shape.span().length() * Long.BYTES;
     }
 
-    private final class Parked implements ParkedKv {
+    private final class Offloaded implements OffloadedKv {
         private final List<long[]> cells;
         private final long bytes;
 
-        Parked(List<long[]> cells, long bytes) {
+        Offloaded(List<long[]> cells, long bytes) {
             this.cells = cells;
             this.bytes = bytes;
         }

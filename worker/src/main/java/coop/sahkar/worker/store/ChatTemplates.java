@@ -30,11 +30,11 @@ public final class ChatTemplates {
     static ChatTemplate of(Metadata metadata, String instead) {
         List<MetadataValue> tokens =
                 metadata.sequence("tokenizer.ggml.tokens")
-                        .map(MetadataValue.Sequence::items)
+                        .map(MetadataValue.ArrayValue::items)
                         .orElse(List.of());
         String source =
                 instead.isEmpty() ? metadata.text("tokenizer.chat_template").orElse("") : instead;
-        if (source.isBlank() && !tokens.contains(new MetadataValue.Text(MARK))) {
+        if (source.isBlank() && !tokens.contains(new MetadataValue.StringValue(MARK))) {
             return ChatTemplate.none();
         }
         return ChatTemplate.of(
@@ -45,7 +45,9 @@ public final class ChatTemplates {
 
     private static String text(List<MetadataValue> tokens, OptionalLong id) {
         boolean known = id.isPresent() && id.getAsLong() >= 0 && id.getAsLong() < tokens.size();
-        return known && tokens.get((int) id.getAsLong()) instanceof MetadataValue.Text(String text)
+        return known
+                        && tokens.get((int) id.getAsLong())
+                                instanceof MetadataValue.StringValue(String text)
                 ? text
                 : "";
     }

@@ -2,8 +2,8 @@ package coop.sahkar.worker.store;
 
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.gguf.PartName;
-import coop.sahkar.worker.web.Patience;
-import coop.sahkar.worker.web.Web;
+import coop.sahkar.worker.web.RetryAfter;
+import coop.sahkar.worker.web.WebClient;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpRequest;
@@ -36,7 +36,7 @@ final class HttpSource implements Source {
     private final Time time;
     private final String address;
     private final List<Long> partBytes;
-    private final Web web;
+    private final WebClient web;
     private final int stallMillis;
 
     /** By the URL of each part. */
@@ -49,7 +49,7 @@ final class HttpSource implements Source {
      * @param partBytes how long each file is
      * @param web is closed with this
      */
-    HttpSource(String address, List<Long> partBytes, Web web, int stallMillis, Time time) {
+    HttpSource(String address, List<Long> partBytes, WebClient web, int stallMillis, Time time) {
         this.time = time;
         this.address = address;
         this.partBytes = List.copyOf(partBytes);
@@ -75,9 +75,9 @@ final class HttpSource implements Source {
         DownloadLink link = links.computeIfAbsent(range.file(), DownloadLink::new);
         int renewals = 0;
         int redirects = 0;
-        while (redirects <= Web.MAX_REDIRECTS) {
+        while (redirects <= WebClient.MAX_REDIRECTS) {
             URI url = link.get(at -> redirectOf(at, range.file(), cancellation), cancellation);
-            Answered answered = new Attempt(url, range).run(sink, cancellation);
+            Outcome answered = new Attempt(url, range).run(sink, cancellation);
             if (answered.redirect() != null) {
                 link.onRedirected(url, cancellation);
                 redirects++;
@@ -98,7 +98,7 @@ final class HttpSource implements Source {
 
     private Optional<URI> redirectOf(URI url, URI file, Cancellation cancellation)
             throws SourceException, IOException, InterruptedException {
-        Answered answered = new Attempt(url, new Range(file, 0, 0)).run(_ -> false, cancellation);
+        Outcome answered = new Attempt(url, new Range(file, 0, 0)).run(_ -> false, cancellation);
         answered.throwRefusal();
         return Optional.ofNullable(answered.redirect());
     }
@@ -147,8 +147,8 @@ final class HttpSource implements Source {
     }
 
     /** What a server said before the first byte. */
-    private record Answered(int status, @Nullable URI redirect, @Nullable SourceException refusal) {
-        static final Answered FINE = new Answered(OK, null, null);
+    private record Outcome(int status, @Nullable URI redirect, @Nullable SourceException refusal) {
+        static final Outcome FINE = new Outcome(OK, null, null);
 
         boolean refused() {
             return redirect != null || refusal != null;
@@ -167,7 +167,7 @@ final class HttpSource implements Source {
     private final class Attempt {
         private final URI at;
         private final Range range;
-        private volatile Answered answered = Answered.FINE;
+        private volatile Outcome answered = Outcome.FINE;
 
         Attempt(URI at, Range range) {
             this.at = at;
@@ -175,7 +175,7 @@ final class HttpSource implements Source {
         }
 
         /** Pumps the answer into the sink, unless the server sends us away. */
-        Answered run(Sink sink, Cancellation cancellation)
+        Outcome run(Sink sink, Cancellation cancellation)
                 throws SourceException, IOException, InterruptedException {
             HttpRequest.Builder request = web.request(at);
             if (range.bytes() > 0) {
@@ -208,15 +208,15 @@ final class HttpSource implements Source {
         }
     }
 
-    private Answered answered(URI asked, Range range, HttpResponse.ResponseInfo info) {
+    private Outcome answered(URI asked, Range range, HttpResponse.ResponseInfo info) {
         int status = info.statusCode();
-        Optional<URI> next = Web.redirect(asked, status, info.headers());
+        Optional<URI> next = WebClient.redirect(asked, status, info.headers());
         if (next.isPresent()) {
-            return new Answered(status, next.get(), null);
+            return new Outcome(status, next.get(), null);
         }
         return status == OK && range.bytes() == 0
-                ? Answered.FINE
-                : new Answered(
+                ? Outcome.FINE
+                : new Outcome(
                         status, null, refusal(info, range.first(), !asked.equals(range.file())));
     }
 
@@ -250,7 +250,7 @@ final class HttpSource implements Source {
         return new SourceException(
                 passing ? SourceException.Kind.UNAVAILABLE : SourceException.Kind.UNUSABLE,
                 "it answered with HTTP status " + status,
-                Patience.asked(info.headers(), time.now()));
+                RetryAfter.asked(info.headers(), time.now()));
     }
 
     /** The body of one answer, message by message. */

@@ -4,7 +4,7 @@ import coop.sahkar.worker.folder.OllamaStore;
 import coop.sahkar.worker.gguf.DefaultName;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufModel;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorSummary;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -70,7 +70,7 @@ public final class LocalModel implements ModelOrigin {
     }
 
     @Override
-    public List<TensorSummary> scan(int threads, Progress progress)
+    public List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, InterruptedException {
         return file.scan(threads, progress);
     }
@@ -86,7 +86,7 @@ public final class LocalModel implements ModelOrigin {
     }
 
     @Override
-    public Served serve(String modelId, List<Piece> pieces) throws IOException {
+    public ServedCatalog serve(String modelId, List<Piece> pieces) throws IOException {
         return PublishedFile.open(file.parts(), modelId, pieces);
     }
 

@@ -27,11 +27,11 @@ final class LocalSource implements Source {
     @Override
     public void read(String modelId, Piece piece, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException {
-        Optional<TensorCatalog.Held> found = catalog.find(modelId, piece.name());
+        Optional<TensorCatalog.Handle> found = catalog.find(modelId, piece.name());
         if (found.isEmpty()) {
             throw lacks("it is not held here");
         }
-        try (TensorCatalog.Held held = found.get()) {
+        try (TensorCatalog.Handle held = found.get()) {
             if (held.bytes() != piece.bytes()) {
                 throw lacks("it is held in another length");
             }
@@ -40,7 +40,7 @@ final class LocalSource implements Source {
     }
 
     private static void copy(
-            TensorCatalog.Held held, long from, Sink sink, Cancellation cancellation)
+            TensorCatalog.Handle held, long from, Sink sink, Cancellation cancellation)
             throws SourceException, IOException {
         ByteBuffer part = ByteBuffer.allocate(PART_BYTES);
         for (long at = from; at < held.bytes(); at += part.limit()) {

@@ -7,7 +7,7 @@ import coop.sahkar.proto.v1.Manifest;
 import coop.sahkar.proto.v1.TensorEntryMessage;
 import coop.sahkar.worker.gguf.GgufException;
 import coop.sahkar.worker.gguf.KeyValueSection;
-import coop.sahkar.worker.gguf.ManifestCheck;
+import coop.sahkar.worker.gguf.ManifestValidator;
 import coop.sahkar.worker.gguf.Metadata;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ModelSizes;
@@ -26,7 +26,7 @@ public final class ManifestCodec {
     /**
      * Writes a manifest down.
      *
-     * @throws GgufException if it would not pass {@link ManifestCheck}
+     * @throws GgufException if it would not pass {@link ManifestValidator}
      */
     public static Manifest encode(ModelManifest manifest) throws GgufException {
         KeyValueSection keyValues = manifest.keyValues();
@@ -103,7 +103,7 @@ public final class ManifestCodec {
                                 wire.getKeyValuesCount()),
                         tensors,
                         wire.getFileBytes());
-        ManifestCheck.require(manifest);
+        ManifestValidator.require(manifest);
         return manifest;
     }
 

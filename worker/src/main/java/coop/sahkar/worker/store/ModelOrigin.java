@@ -1,7 +1,7 @@
 package coop.sahkar.worker.store;
 
 import coop.sahkar.worker.gguf.GgufModel;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorSummary;
 import java.io.IOException;
 import java.util.List;
@@ -22,7 +22,7 @@ public interface ModelOrigin extends AutoCloseable {
      *
      * @param threads that digest it
      */
-    List<TensorSummary> scan(int threads, Progress progress)
+    List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, StoreException, InterruptedException;
 
     /** Where workers can fetch it without this process; empty if nowhere. */
@@ -37,10 +37,10 @@ public interface ModelOrigin extends AutoCloseable {
      * @param modelId under which it was published
      * @param pieces what it consists of
      */
-    Served serve(String modelId, List<Piece> pieces) throws IOException;
+    ServedCatalog serve(String modelId, List<Piece> pieces) throws IOException;
 
     /** A catalog that holds something open. */
-    interface Served extends TensorCatalog, AutoCloseable {
+    interface ServedCatalog extends TensorCatalog, AutoCloseable {
         @Override
         void close() throws IOException;
     }

@@ -23,33 +23,33 @@ final class PartialFile implements AutoCloseable {
     private final StoredPaths paths;
     private final ShardLayout layout;
     private final FileChannel channel;
-    private final Journal journal;
+    private final DownloadJournal journal;
     private final FetchProgress progress;
     private final AtomicLong done = new AtomicLong();
-    private final List<Writer> writers = new ArrayList<>();
+    private final List<PieceWriter> writers = new ArrayList<>();
 
     /** What an earlier run left of a piece. */
-    private record Rest(long have, MessageDigest digest, boolean complete) {
-        static Rest look(
+    private record ResumeState(long have, MessageDigest digest, boolean complete) {
+        static ResumeState look(
                 FileChannel channel,
-                ShardLayout.Placed placed,
+                ShardLayout.PlacedPiece placed,
                 long claimed,
                 Cancellation cancellation)
                 throws IOException {
             MessageDigest digest = Digests.sha256();
             Piece piece = placed.piece();
             if (claimed <= 0 || claimed > piece.bytes()) {
-                return new Rest(0, digest, false);
+                return new ResumeState(0, digest, false);
             }
             long read = Digests.update(digest, channel, placed.position(), claimed, cancellation);
             if (read < claimed) {
-                return new Rest(0, Digests.sha256(), false);
+                return new ResumeState(0, Digests.sha256(), false);
             }
             if (read < piece.bytes()) {
-                return new Rest(read, digest, false);
+                return new ResumeState(read, digest, false);
             }
             boolean right = Digests.hex(digest).equals(piece.sha256());
-            return new Rest(right ? read : 0, digest, right);
+            return new ResumeState(right ? read : 0, digest, right);
         }
     }
 
@@ -57,7 +57,7 @@ final class PartialFile implements AutoCloseable {
             StoredPaths paths,
             ShardLayout layout,
             FileChannel channel,
-            Journal journal,
+            DownloadJournal journal,
             FetchProgress progress) {
         this.paths = paths;
         this.layout = layout;
@@ -74,21 +74,22 @@ final class PartialFile implements AutoCloseable {
             FetchProgress progress,
             Cancellation cancellation)
             throws IOException {
-        SortedMap<Integer, Long> claims = Journal.read(paths.journal());
+        SortedMap<Integer, Long> claims = DownloadJournal.read(paths.journal());
         FileChannel channel = opener.open(paths.partial());
         try {
-            List<Rest> rests = new ArrayList<>();
+            List<ResumeState> rests = new ArrayList<>();
             SortedMap<Integer, Long> found = new TreeMap<>();
             long foundBytes = 0;
             for (int i = 0; i < layout.pieces().size(); i++) {
                 long claimed = claims.getOrDefault(i, 0L);
-                Rest rest = Rest.look(channel, layout.pieces().get(i), claimed, cancellation);
+                ResumeState rest =
+                        ResumeState.look(channel, layout.pieces().get(i), claimed, cancellation);
                 rests.add(rest);
                 found.put(i, rest.have());
                 foundBytes += rest.have();
                 progress.at(foundBytes, layout.pieceBytes());
             }
-            Journal journal = Journal.begin(paths.journal(), found);
+            DownloadJournal journal = DownloadJournal.begin(paths.journal(), found);
             PartialFile file = new PartialFile(paths, layout, channel, journal, progress);
             file.adopt(rests);
             return file;
@@ -98,9 +99,9 @@ final class PartialFile implements AutoCloseable {
         }
     }
 
-    private void adopt(List<Rest> rests) throws IOException {
+    private void adopt(List<ResumeState> rests) throws IOException {
         for (int i = 0; i < rests.size(); i++) {
-            writers.add(new Writer(i, layout.pieces().get(i), rests.get(i)));
+            writers.add(new PieceWriter(i, layout.pieces().get(i), rests.get(i)));
             done.addAndGet(rests.get(i).have());
         }
         for (ShardLayout.Literal literal : layout.literals()) {
@@ -112,7 +113,7 @@ final class PartialFile implements AutoCloseable {
     /** The pieces that are not complete. */
     List<PieceTarget> missing() {
         List<PieceTarget> missing = new ArrayList<>();
-        for (Writer writer : writers) {
+        for (PieceWriter writer : writers) {
             if (!writer.complete) {
                 missing.add(writer);
             }
@@ -143,7 +144,7 @@ final class PartialFile implements AutoCloseable {
         try (channel;
                 journal) {
             if (channel.isOpen()) {
-                for (Writer writer : writers) {
+                for (PieceWriter writer : writers) {
                     writer.note();
                 }
             }
@@ -162,15 +163,15 @@ final class PartialFile implements AutoCloseable {
     }
 
     /** Writes one piece. */
-    private final class Writer implements PieceTarget {
+    private final class PieceWriter implements PieceTarget {
         private final int index;
-        private final ShardLayout.Placed placed;
+        private final ShardLayout.PlacedPiece placed;
         private final MessageDigest digest;
         private long have;
         private long noted;
         private boolean complete;
 
-        Writer(int index, ShardLayout.Placed placed, Rest rest) {
+        PieceWriter(int index, ShardLayout.PlacedPiece placed, ResumeState rest) {
             this.index = index;
             this.placed = placed;
             this.digest = rest.digest();

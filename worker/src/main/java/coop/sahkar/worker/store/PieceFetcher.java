@@ -20,14 +20,14 @@ final class PieceFetcher implements AutoCloseable {
     private final String modelId;
     private final List<Source> sources;
     private final FetchPolicy policy;
-    private final SourceBoard board;
+    private final SourceSelector board;
 
     PieceFetcher(String modelId, List<Source> sources, FetchPolicy policy, Time time) {
         this.time = time;
         this.modelId = modelId;
         this.sources = List.copyOf(sources);
         this.policy = policy;
-        this.board = new SourceBoard(this.sources, policy, time.timeoutFactor());
+        this.board = new SourceSelector(this.sources, policy, time.timeoutFactor());
     }
 
     /** How many pieces to fetch at once. */
@@ -47,12 +47,12 @@ final class PieceFetcher implements AutoCloseable {
         while (true) {
             cancellation.check();
             switch (board.choose(piece, time.nanoTime())) {
-                case SourceBoard.Choice.Nobody(String why) ->
+                case SourceSelector.Choice.Exhausted(String why) ->
                         throw new StoreException(
                                 "%s of %s cannot be fetched: %s"
                                         .formatted(piece.described(), modelId, why));
-                case SourceBoard.Choice.Rest(long untilNanos) -> rest(untilNanos, cancellation);
-                case SourceBoard.Choice.Ask(Source source) -> {
+                case SourceSelector.Choice.Wait(long untilNanos) -> rest(untilNanos, cancellation);
+                case SourceSelector.Choice.Use(Source source) -> {
                     if (ask(source, target, cancellation)) {
                         return;
                     }

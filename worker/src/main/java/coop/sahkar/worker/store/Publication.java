@@ -28,14 +28,14 @@ public final class Publication implements AutoCloseable {
             String chatProblem,
             Optional<String> warning,
             @Nullable Server server,
-            ModelOrigin.Served served,
+            ModelOrigin.ServedCatalog served,
             ModelOrigin origin) {
         this.modelId = modelId;
         this.sources = List.copyOf(sources);
         this.alreadyPublished = alreadyPublished;
         this.chatProblem = chatProblem;
         this.warning = warning;
-        this.end = Once.of(() -> end(server, served, origin));
+        this.end = RunOnce.of(() -> end(server, served, origin));
     }
 
     /** The model's id, {@code name@digest}. */
@@ -70,13 +70,13 @@ public final class Publication implements AutoCloseable {
     }
 
     private static void end(
-            @Nullable Server server, ModelOrigin.Served served, ModelOrigin origin) {
+            @Nullable Server server, ModelOrigin.ServedCatalog served, ModelOrigin origin) {
         try (origin) {
             close(server, served);
         }
     }
 
-    static void close(@Nullable Server server, ModelOrigin.Served served) {
+    static void close(@Nullable Server server, ModelOrigin.ServedCatalog served) {
         try (served) {
             if (server != null
                     && !server.shutdown().awaitTermination(CLOSE_MILLIS, TimeUnit.MILLISECONDS)) {

@@ -19,7 +19,7 @@ import org.slf4j.LoggerFactory;
  * somebody changes one, nothing of it is served any more: it would not be the model that was
  * published.
  */
-public final class PublishedFile implements ModelOrigin.Served {
+public final class PublishedFile implements ModelOrigin.ServedCatalog {
     private static final Logger LOG = LoggerFactory.getLogger(PublishedFile.class);
 
     private final String modelId;
@@ -85,7 +85,7 @@ public final class PublishedFile implements ModelOrigin.Served {
     }
 
     @Override
-    public Optional<Held> find(String wantedModel, String wantedPiece) {
+    public Optional<Handle> find(String wantedModel, String wantedPiece) {
         Piece piece = pieces.get(wantedPiece);
         if (!wantedModel.equals(modelId) || piece == null) {
             return Optional.empty();
@@ -96,7 +96,7 @@ public final class PublishedFile implements ModelOrigin.Served {
                 return part.changed()
                         ? Optional.empty()
                         : Optional.of(
-                                new HeldRange(part.channel(), offset, piece.bytes(), () -> {}));
+                                new FileRange(part.channel(), offset, piece.bytes(), () -> {}));
             }
             offset -= part.bytes();
         }

@@ -8,7 +8,7 @@ import coop.sahkar.proto.v1.PublishRequest;
 import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.gguf.ZeroCheck;
 import io.grpc.Server;
@@ -31,7 +31,7 @@ public final class Publisher {
      * @param progress hears how much of it is digested
      * @throws StoreException if it is no model that the pool can serve, or no coordinator takes it
      */
-    public static Publication publish(Path path, PublishOptions options, Progress progress)
+    public static Publication publish(Path path, PublishOptions options, ProgressListener progress)
             throws StoreException, InterruptedException {
         try {
             return publish(LocalModel.open(path), options, progress);
@@ -47,7 +47,8 @@ public final class Publisher {
      * @param progress hears how much of it is digested
      * @throws StoreException if it is no model that the pool can serve, or no coordinator takes it
      */
-    public static Publication publish(ModelOrigin origin, PublishOptions options, Progress progress)
+    public static Publication publish(
+            ModelOrigin origin, PublishOptions options, ProgressListener progress)
             throws StoreException, InterruptedException {
         boolean kept = false;
         try {
@@ -93,8 +94,8 @@ public final class Publisher {
      */
     private static String templateBefore(ModelManifest manifest, PublishOptions options)
             throws StoreException, InterruptedException {
-        PoolModels pool =
-                new PoolModels(options.coordinators(), options.transport(), options.time());
+        ModelsClient pool =
+                new ModelsClient(options.coordinators(), options.transport(), options.time());
         List<String> known = pool.named(manifest.name());
         if (known.contains(manifest.id())) {
             return "";
@@ -125,7 +126,7 @@ public final class Publisher {
         List<Piece> pieces = new ArrayList<>();
         pieces.add(ShardStore.keyValues(manifest));
         manifest.tensors().forEach(tensor -> pieces.add(ShardStore.piece(tensor)));
-        ModelOrigin.Served served = origin.serve(manifest.id(), pieces);
+        ModelOrigin.ServedCatalog served = origin.serve(manifest.id(), pieces);
         Server server = null;
         boolean kept = false;
         try {
@@ -191,7 +192,7 @@ public final class Publisher {
         if (options.minStages() != PublishOptions.AS_BEFORE) {
             request.setMinStages(options.minStages());
         }
-        return new PoolModels(options.coordinators(), options.transport(), options.time())
+        return new ModelsClient(options.coordinators(), options.transport(), options.time())
                 .publish(request.build());
     }
 }

@@ -4,11 +4,11 @@ import coop.sahkar.proto.time.Time;
 import coop.sahkar.worker.gguf.DefaultName;
 import coop.sahkar.worker.gguf.GgufModel;
 import coop.sahkar.worker.gguf.GgufTensor;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.hub.HubFile;
 import coop.sahkar.worker.hub.HubModel;
-import coop.sahkar.worker.web.Web;
+import coop.sahkar.worker.web.WebClient;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -36,8 +36,8 @@ public final class RemoteModel implements ModelOrigin {
         this.model = model;
     }
 
-    /** Like {@link #open(HubModel, Web, Time)}, on the system clock. */
-    public static RemoteModel open(HubModel found, Web web)
+    /** Like {@link #open(HubModel, WebClient, Time)}, on the system clock. */
+    public static RemoteModel open(HubModel found, WebClient web)
             throws IOException, StoreException, InterruptedException {
         return open(found, web, Time.system());
     }
@@ -48,7 +48,7 @@ public final class RemoteModel implements ModelOrigin {
      * @param web is closed with this
      * @throws StoreException if the hub does not give it
      */
-    public static RemoteModel open(HubModel found, Web web, Time time)
+    public static RemoteModel open(HubModel found, WebClient web, Time time)
             throws IOException, StoreException, InterruptedException {
         List<Long> partBytes = found.files().stream().map(HubFile::bytes).toList();
         String name = "hf.co/" + found.repository();
@@ -62,7 +62,7 @@ public final class RemoteModel implements ModelOrigin {
         PieceFetcher fetcher = new PieceFetcher(name, List.of(source), PATIENT, time);
         try {
             GgufModel model =
-                    GgufModel.read(name, partBytes, new Beginnings(found.files(), fetcher));
+                    GgufModel.read(name, partBytes, new HeaderReader(found.files(), fetcher));
             return new RemoteModel(found, fetcher, model);
         } catch (IOException | StoreException | InterruptedException | RuntimeException e) {
             fetcher.close();
@@ -71,12 +71,12 @@ public final class RemoteModel implements ModelOrigin {
     }
 
     /** Fetches the first bytes of each file, and those that were fetched before not again. */
-    private static final class Beginnings implements GgufModel.Beginning<StoreException> {
+    private static final class HeaderReader implements GgufModel.PrefixReader<StoreException> {
         private final List<HubFile> files;
         private final PieceFetcher fetcher;
         private final Map<Integer, byte[]> here = new HashMap<>();
 
-        Beginnings(List<HubFile> files, PieceFetcher fetcher) {
+        HeaderReader(List<HubFile> files, PieceFetcher fetcher) {
             this.files = files;
             this.fetcher = fetcher;
         }
@@ -84,8 +84,8 @@ public final class RemoteModel implements ModelOrigin {
         @Override
         public byte[] first(int part, int bytes) throws StoreException, InterruptedException {
             long start = files.subList(0, part).stream().mapToLong(HubFile::bytes).sum();
-            BytesTarget target =
-                    BytesTarget.of(
+            InMemoryTarget target =
+                    InMemoryTarget.of(
                             Piece.FILE + files.get(part).path(),
                             start,
                             bytes,
@@ -116,7 +116,7 @@ public final class RemoteModel implements ModelOrigin {
     }
 
     @Override
-    public List<TensorSummary> scan(int threads, Progress progress)
+    public List<TensorSummary> scan(int threads, ProgressListener progress)
             throws IOException, StoreException, InterruptedException {
         AtomicLong done = new AtomicLong();
         long total = model.fileBytes();
@@ -156,8 +156,8 @@ public final class RemoteModel implements ModelOrigin {
     }
 
     @Override
-    public Served serve(String modelId, List<Piece> pieces) {
-        return new PassedOn(modelId, pieces, fetcher);
+    public ServedCatalog serve(String modelId, List<Piece> pieces) {
+        return new HubProxyCatalog(modelId, pieces, fetcher);
     }
 
     @Override

@@ -11,7 +11,7 @@ import java.util.List;
  * @param literals bytes of our own
  * @param pieces what has to be fetched
  */
-public record ShardLayout(long fileBytes, List<Literal> literals, List<Placed> pieces) {
+public record ShardLayout(long fileBytes, List<Literal> literals, List<PlacedPiece> pieces) {
 
     /**
      * Bytes that stand in the file as they are.
@@ -31,7 +31,7 @@ public record ShardLayout(long fileBytes, List<Literal> literals, List<Placed> p
      * @param piece a tensor of the published model
      * @param position where its first byte stands, from the start of the shard's file
      */
-    public record Placed(Piece piece, long position) {}
+    public record PlacedPiece(Piece piece, long position) {}
 
     public ShardLayout {
         literals = List.copyOf(literals);

@@ -8,8 +8,8 @@ import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.gguf.KeyValueSection;
 import coop.sahkar.worker.gguf.Metadata;
 import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.ShardPiece;
 import coop.sahkar.worker.gguf.ShardPlan;
+import coop.sahkar.worker.gguf.ShardTensor;
 import coop.sahkar.worker.gguf.TensorEntry;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -67,7 +67,7 @@ public final class ShardStore {
         Piece piece = keyValues(manifest);
         ShardLayout layout =
                 new ShardLayout(
-                        piece.bytes(), List.of(), List.of(new ShardLayout.Placed(piece, 0)));
+                        piece.bytes(), List.of(), List.of(new ShardLayout.PlacedPiece(piece, 0)));
         StoredKey key = StoredKey.keyValues(manifest.id());
         try (StoredFile stored =
                 files.obtain(key, layout, fetcher, FetchProgress.SILENT, cancellation)) {
@@ -90,11 +90,11 @@ public final class ShardStore {
     }
 
     static ShardLayout layout(ShardPlan plan) {
-        List<ShardLayout.Placed> placed = new ArrayList<>();
+        List<ShardLayout.PlacedPiece> placed = new ArrayList<>();
         List<GgufTensor> tensors = plan.layout().tensors();
         for (int i = 0; i < tensors.size(); i++) {
-            if (plan.pieces().get(i) instanceof ShardPiece.Copy(TensorEntry source, _)) {
-                placed.add(new ShardLayout.Placed(piece(source), tensors.get(i).offset()));
+            if (plan.pieces().get(i) instanceof ShardTensor.Copy(TensorEntry source, _)) {
+                placed.add(new ShardLayout.PlacedPiece(piece(source), tensors.get(i).offset()));
             }
         }
         List<ShardLayout.Literal> header = new ArrayList<>();

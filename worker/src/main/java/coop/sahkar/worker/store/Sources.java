@@ -3,7 +3,7 @@ package coop.sahkar.worker.store;
 import coop.sahkar.proto.Limits;
 import coop.sahkar.proto.time.Time;
 import coop.sahkar.proto.tls.Transport;
-import coop.sahkar.worker.web.Web;
+import coop.sahkar.worker.web.WebClient;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.time.Duration;
@@ -81,8 +81,9 @@ public final class Sources {
     private static Optional<Source> openWeb(
             String address, List<Long> partBytes, FetchPolicy policy, Time time) {
         try {
-            Web web =
-                    Web.of(System.getenv(), Duration.ofMillis(time.stretch(policy.stallMillis())));
+            WebClient web =
+                    WebClient.of(
+                            System.getenv(), Duration.ofMillis(time.stretch(policy.stallMillis())));
             return Optional.of(new HttpSource(address, partBytes, web, policy.stallMillis(), time));
         } catch (IllegalArgumentException e) {
             LOG.warn("{} is left out: {}", address, e.getMessage());

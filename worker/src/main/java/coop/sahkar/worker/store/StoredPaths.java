@@ -10,7 +10,7 @@ import java.nio.file.Path;
  * @param whole the file itself; stands only when it is complete
  * @param partial the same while it is being fetched
  * @param journal which pieces of {@code partial} are here
- * @param pieces the {@link PieceList}
+ * @param pieces the {@link PieceIndex}
  */
 record StoredPaths(Path whole, Path partial, Path journal, Path pieces) {
     static final String PIECES_SUFFIX = ".pieces";

@@ -8,7 +8,7 @@ import java.util.Optional;
 @FunctionalInterface
 public interface TensorCatalog {
     /** A piece at hand; its file stays until it is closed. */
-    interface Held extends AutoCloseable {
+    interface Handle extends AutoCloseable {
         /** Length in bytes. */
         long bytes();
 
@@ -25,5 +25,5 @@ public interface TensorCatalog {
      * @param modelId {@code name@digest}
      * @param piece name of the tensor; {@link Piece#KEY_VALUES} for the key-value section
      */
-    Optional<Held> find(String modelId, String piece);
+    Optional<Handle> find(String modelId, String piece);
 }

@@ -41,24 +41,24 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
                             .asRuntimeException());
             return;
         }
-        Optional<TensorCatalog.Held> found =
+        Optional<TensorCatalog.Handle> found =
                 catalog.find(request.getModelId(), request.getTensor());
-        Runnable done = Once.of(() -> release(found));
+        Runnable done = RunOnce.of(() -> release(found));
         Status refused = refusal(request, found);
         if (!refused.isOk()) {
             done.run();
             receiver.onError(refused.asRuntimeException());
             return;
         }
-        new Sending(request, found.orElseThrow(), receiver, done).start();
+        new Transfer(request, found.orElseThrow(), receiver, done).start();
     }
 
-    private void release(Optional<TensorCatalog.Held> found) {
-        found.ifPresent(TensorCatalog.Held::close);
+    private void release(Optional<TensorCatalog.Handle> found) {
+        found.ifPresent(TensorCatalog.Handle::close);
         room.release();
     }
 
-    private static Status refusal(FetchRequest request, Optional<TensorCatalog.Held> found) {
+    private static Status refusal(FetchRequest request, Optional<TensorCatalog.Handle> found) {
         if (found.isEmpty()) {
             String what =
                     request.getTensor().isEmpty()
@@ -88,17 +88,17 @@ public final class TensorService extends TensorsGrpc.TensorsImplBase {
     }
 
     /** One fetch. gRPC calls it from one thread at a time. */
-    private static final class Sending {
-        private final TensorCatalog.Held held;
+    private static final class Transfer {
+        private final TensorCatalog.Handle held;
         private final ServerCallStreamObserver<FetchChunk> receiver;
         private final Runnable done;
         private final long end;
         private long next;
         private boolean over;
 
-        Sending(
+        Transfer(
                 FetchRequest request,
-                TensorCatalog.Held held,
+                TensorCatalog.Handle held,
                 ServerCallStreamObserver<FetchChunk> receiver,
                 Runnable done) {
             this.held = held;

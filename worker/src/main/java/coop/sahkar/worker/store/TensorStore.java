@@ -36,14 +36,14 @@ public final class TensorStore implements TensorCatalog {
     private final Time time;
     private final Path directory;
     private final FileOpener opener;
-    private final Shelf shelf;
+    private final StoreIndex shelf;
     private final ConcurrentMap<StoredKey, ReentrantLock> locks = new ConcurrentHashMap<>();
 
     private TensorStore(Path directory, long maxBytes, FileOpener opener, Time time) {
         this.time = time;
         this.directory = directory;
         this.opener = opener;
-        this.shelf = new Shelf(maxBytes);
+        this.shelf = new StoreIndex(maxBytes);
     }
 
     /**
@@ -93,16 +93,17 @@ public final class TensorStore implements TensorCatalog {
         return shelf.complete().stream().flatMap(key -> key.shard().stream()).toList();
     }
 
-    private record Found(StoredKey key, long bytes, FileTime lastUse, @Nullable PieceList pieces) {}
+    private record ExistingFile(
+            StoredKey key, long bytes, FileTime lastUse, @Nullable PieceIndex pieces) {}
 
     private void scan() throws IOException {
-        List<Found> found = new ArrayList<>();
+        List<ExistingFile> found = new ArrayList<>();
         try (var lists = Files.find(directory, 2, (path, _) -> isPieceList(path))) {
             for (Path list : lists.toList()) {
                 look(list).ifPresent(found::add);
             }
         }
-        found.sort(Comparator.comparing(Found::lastUse));
+        found.sort(Comparator.comparing(ExistingFile::lastUse));
         found.forEach(one -> shelf.found(one.key(), one.bytes(), one.pieces()));
     }
 
@@ -110,7 +111,7 @@ public final class TensorStore implements TensorCatalog {
         return String.valueOf(path.getFileName()).endsWith(StoredPaths.PIECES_SUFFIX);
     }
 
-    private Optional<Found> look(Path list) throws IOException {
+    private Optional<ExistingFile> look(Path list) throws IOException {
         String name = String.valueOf(list.getFileName());
         String label = name.substring(0, name.length() - StoredPaths.PIECES_SUFFIX.length());
         Path parent = list.getParent();
@@ -121,7 +122,7 @@ public final class TensorStore implements TensorCatalog {
             StoredPaths paths = paths(key);
             long bytes = Math.max(size(paths.whole()), size(paths.partial()));
             FileTime lastUse = Files.getLastModifiedTime(list);
-            return Optional.of(new Found(key, bytes, lastUse, complete(paths)));
+            return Optional.of(new ExistingFile(key, bytes, lastUse, complete(paths)));
         } catch (IllegalArgumentException e) {
             LOG.warn("{} is not one of our files and is left alone", list);
             return Optional.empty();
@@ -129,10 +130,10 @@ public final class TensorStore implements TensorCatalog {
     }
 
     /** The pieces of a file that an earlier run completed. */
-    private static @Nullable PieceList complete(StoredPaths paths) throws IOException {
+    private static @Nullable PieceIndex complete(StoredPaths paths) throws IOException {
         try {
             return Files.exists(paths.whole())
-                    ? PieceList.decode(Files.readString(paths.pieces()))
+                    ? PieceIndex.decode(Files.readString(paths.pieces()))
                     : null;
         } catch (IllegalArgumentException | CharacterCodingException e) {
             LOG.warn("{} is damaged; its file is fetched again when it is needed", paths.pieces());
@@ -160,7 +161,7 @@ public final class TensorStore implements TensorCatalog {
         ReentrantLock lock = locks.computeIfAbsent(key, _ -> new ReentrantLock());
         lock.lockInterruptibly();
         try {
-            PieceList pieces = PieceList.of(layout);
+            PieceIndex pieces = PieceIndex.of(layout);
             if (!shelf.hold(key, pieces)) {
                 admit(key, layout.fileBytes());
                 boolean kept = false;
@@ -176,14 +177,14 @@ public final class TensorStore implements TensorCatalog {
             }
             progress.at(layout.pieceBytes(), layout.pieceBytes());
             return new StoredFile(
-                    paths(key).whole(), layout.fileBytes(), Once.of(() -> shelf.release(key)));
+                    paths(key).whole(), layout.fileBytes(), RunOnce.of(() -> shelf.release(key)));
         } finally {
             lock.unlock();
         }
     }
 
     private void admit(StoredKey key, long bytes) throws StoreException {
-        Shelf.Room room = shelf.admit(key, bytes);
+        StoreIndex.Reservation room = shelf.admit(key, bytes);
         for (StoredKey evicted : room.evicted()) {
             LOG.info("{} of {} is deleted to make room", evicted.label(), evicted.modelId());
             try {
@@ -242,7 +243,7 @@ public final class TensorStore implements TensorCatalog {
             FetchProgress progress,
             Cancellation cancellation)
             throws IOException {
-        String expected = PieceList.of(layout).encode();
+        String expected = PieceIndex.of(layout).encode();
         Files.createDirectories(paths.whole().toAbsolutePath().getParent());
         if (!Files.exists(paths.pieces()) || !Files.readString(paths.pieces()).equals(expected)) {
             paths.delete();
@@ -252,7 +253,7 @@ public final class TensorStore implements TensorCatalog {
         }
         Files.setLastModifiedTime(paths.pieces(), FileTime.from(time.now()));
         return Files.exists(paths.whole())
-                && FileCheck.passes(paths, layout, progress, cancellation);
+                && FileVerifier.passes(paths, layout, progress, cancellation);
     }
 
     /** Makes a sentence of a disk's failure; a full disk gets its space back. */
@@ -289,22 +290,22 @@ public final class TensorStore implements TensorCatalog {
     }
 
     @Override
-    public Optional<Held> find(String modelId, String piece) {
+    public Optional<Handle> find(String modelId, String piece) {
         return shelf.locate(modelId, piece).flatMap(this::open);
     }
 
-    private Optional<Held> open(Shelf.Location location) {
+    private Optional<Handle> open(StoreIndex.Location location) {
         Runnable release = () -> shelf.release(location.key());
         try {
             FileChannel channel =
                     FileChannel.open(paths(location.key()).whole(), StandardOpenOption.READ);
             Piece piece = location.placed().piece();
             return Optional.of(
-                    new HeldRange(
+                    new FileRange(
                             channel,
                             location.placed().position(),
                             piece.bytes(),
-                            Once.of(() -> close(channel, release))));
+                            RunOnce.of(() -> close(channel, release))));
         } catch (IOException e) {
             release.run();
             LOG.warn("a stored file has gone: {}", e.toString());

@@ -54,7 +54,7 @@ final class WorkerSource implements Source {
         ClientCall<FetchRequest, FetchChunk> call =
                 channel.newCall(TensorsGrpc.getFetchMethod(), CallOptions.DEFAULT);
         try {
-            call.start(new Chunks(queue, piece), new Metadata());
+            call.start(new ChunkListener(queue, piece), new Metadata());
             call.request(ChunkQueue.CAPACITY);
             call.sendMessage(
                     FetchRequest.newBuilder()
@@ -76,11 +76,11 @@ final class WorkerSource implements Source {
         channel.shutdownNow();
     }
 
-    private static final class Chunks extends ClientCall.Listener<FetchChunk> {
+    private static final class ChunkListener extends ClientCall.Listener<FetchChunk> {
         private final ChunkQueue queue;
         private final Piece piece;
 
-        Chunks(ChunkQueue queue, Piece piece) {
+        ChunkListener(ChunkQueue queue, Piece piece) {
             this.queue = queue;
             this.piece = piece;
         }

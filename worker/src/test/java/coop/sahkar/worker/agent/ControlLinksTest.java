@@ -39,10 +39,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class ControlLinksTest {
-    private static final ControlPace QUICK =
-            new ControlPace(new Backoff(5, 20), new Backoff(5, 20));
-    private static final WorkerSelf SELF =
-            new WorkerSelf(
+    private static final ReconnectPolicy QUICK =
+            new ReconnectPolicy(new Backoff(5, 20), new Backoff(5, 20));
+    private static final WorkerDescriptor SELF =
+            new WorkerDescriptor(
                     "w-test",
                     "127.0.0.1:1",
                     "0.1",
@@ -50,7 +50,7 @@ class ControlLinksTest {
                     1000,
                     2000,
                     3,
-                    Relaying.NEVER,
+                    RelayMode.NEVER,
                     "carol");
 
     private final FakeCoordinator coordinator = new FakeCoordinator("c1");
@@ -345,7 +345,8 @@ class ControlLinksTest {
 
     @Test
     void comesBackSoonToACoordinatorThatHadNoLeader() {
-        ControlPace slow = new ControlPace(new Backoff(5, 20), new Backoff(600_000, 600_000));
+        ReconnectPolicy slow =
+                new ReconnectPolicy(new Backoff(5, 20), new Backoff(600_000, 600_000));
         try (ControlLinks patient =
                 new ControlLinks(
                         SELF.hello(),

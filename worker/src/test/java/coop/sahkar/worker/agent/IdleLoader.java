@@ -1,9 +1,9 @@
 package coop.sahkar.worker.agent;
 
 import coop.sahkar.proto.Span;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.LoadedStage;
-import coop.sahkar.worker.engine.ParkedKv;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.OffloadedKv;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.Stage;
 import coop.sahkar.worker.engine.StageException;
@@ -58,7 +58,7 @@ final class IdleLoader implements StageLoader {
 
     private record IdleStage(StageShape shape) implements Stage {
         @Override
-        public void compute(Rows rows) {}
+        public void compute(BatchInput rows) {}
 
         @Override
         public MemorySegment hiddenStates() {
@@ -81,12 +81,12 @@ final class IdleLoader implements StageLoader {
         }
 
         @Override
-        public @Nullable ParkedKv park(int sequence, long mostBytes) {
+        public @Nullable OffloadedKv park(int sequence, long mostBytes) {
             return null;
         }
 
         @Override
-        public boolean unpark(ParkedKv parked, int sequence) {
+        public boolean unpark(OffloadedKv parked, int sequence) {
             return false;
         }
 
@@ -96,7 +96,7 @@ final class IdleLoader implements StageLoader {
         }
 
         @Override
-        public @Nullable ParkedKv adopt(int positions, List<ByteBuffer> pieces) {
+        public @Nullable OffloadedKv adopt(int positions, List<ByteBuffer> pieces) {
             return null;
         }
 

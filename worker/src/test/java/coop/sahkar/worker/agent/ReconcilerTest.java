@@ -29,11 +29,11 @@ class ReconcilerTest {
         return new ObservedShard(key, 512, phase, megabytes * 1_000_000, NOW);
     }
 
-    private static Desired want(ShardKey... keys) {
-        return new Desired(1, Arrays.stream(keys).map(key -> wish(key, 512)).toList());
+    private static DesiredState want(ShardKey... keys) {
+        return new DesiredState(1, Arrays.stream(keys).map(key -> wish(key, 512)).toList());
     }
 
-    private static List<Action> next(Desired desired, ObservedShard... observed) {
+    private static List<Action> next(DesiredState desired, ObservedShard... observed) {
         return Reconciler.next(desired, List.of(observed), LENT, NOW);
     }
 
@@ -56,8 +56,8 @@ class ReconcilerTest {
             @Nullable String otherCells) {
         ObservedShard shard = at(A, phase, 10);
         assertThat(names(next(want(A), shard))).isEqualTo(text(wanted));
-        assertThat(names(next(Desired.NOTHING, shard))).isEqualTo(text(unwanted));
-        Desired other = new Desired(2, List.of(wish(A, 1024)));
+        assertThat(names(next(DesiredState.NOTHING, shard))).isEqualTo(text(unwanted));
+        DesiredState other = new DesiredState(2, List.of(wish(A, 1024)));
         assertThat(names(next(other, shard))).isEqualTo(text(otherCells));
     }
 
@@ -115,9 +115,9 @@ class ReconcilerTest {
 
     @Test
     void refusesAnOlderGeneration() {
-        Desired newer = new Desired(7, List.of(wish(A, 512)));
-        Desired older = new Desired(6, List.of(wish(B, 512)));
-        Desired same = new Desired(7, List.of(wish(B, 512)));
+        DesiredState newer = new DesiredState(7, List.of(wish(A, 512)));
+        DesiredState older = new DesiredState(6, List.of(wish(B, 512)));
+        DesiredState same = new DesiredState(7, List.of(wish(B, 512)));
         assertThat(newer.or(older)).isSameAs(newer);
         assertThat(older.or(newer)).isSameAs(newer);
         assertThat(newer.or(same)).isSameAs(same);

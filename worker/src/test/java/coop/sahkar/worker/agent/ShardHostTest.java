@@ -9,18 +9,18 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.tls.Transport;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.engine.LogRoom;
+import coop.sahkar.worker.engine.LogStorage;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
 import coop.sahkar.worker.gguf.ModelSizes;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import coop.sahkar.worker.head.HeadHost;
-import coop.sahkar.worker.head.Rerouting;
-import coop.sahkar.worker.relay.ReachedSources;
+import coop.sahkar.worker.head.RouteProvider;
+import coop.sahkar.worker.relay.TunneledSources;
 import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.ring.SessionDirectory;
 import coop.sahkar.worker.store.FetchPolicy;
@@ -67,9 +67,10 @@ class ShardHostTest {
     @BeforeAll
     static void serveModel(@TempDir Path shared) throws Exception {
         Path path = shared.resolve("model.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(path, Progress.NONE);
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4)
+                .write(path, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(path)) {
-            manifest = ManifestBuilder.build(file, "random", 2, Progress.NONE);
+            manifest = ManifestBuilder.build(file, "random", 2, ProgressListener.NONE);
         }
         web = serve(Files.readAllBytes(path));
     }
@@ -130,16 +131,16 @@ class ShardHostTest {
                         new HostPorts(
                                 loader,
                                 (_, _) -> {},
-                                LogRoom.inMemory(LogRoom.MEMORY_BYTES),
+                                LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                                 directoryOfSessions,
                                 heads,
-                                Rerouting.NONE,
+                                RouteProvider.NONE,
                                 changes::incrementAndGet),
                         new ShardFetcher(
                                 options,
                                 this::manifest,
                                 store,
-                                sources -> new ReachedSources(sources, List.of())),
+                                sources -> new TunneledSources(sources, List.of())),
                         time,
                         new Random(1));
         made.start();
@@ -165,16 +166,16 @@ class ShardHostTest {
         return List.of("http://127.0.0.1:" + web.getAddress().getPort() + "/model.gguf");
     }
 
-    private Desired want(long generation, ShardKey... keys) {
-        return new Desired(
+    private DesiredState want(long generation, ShardKey... keys) {
+        return new DesiredState(
                 generation,
                 Arrays.stream(keys).map(key -> new DesiredShard(key, CELLS, sources())).toList());
     }
 
     /** Heads are to have the model itself for a draft model. */
-    private Desired drafted(Desired desired) {
+    private DesiredState drafted(DesiredState desired) {
         DesiredDraft draft = new DesiredDraft(manifest.id(), sources());
-        return new Desired(
+        return new DesiredState(
                 desired.generation(),
                 desired.shards().stream()
                         .map(shard -> new DesiredShard(shard.key(), CELLS, shard.sources(), draft))

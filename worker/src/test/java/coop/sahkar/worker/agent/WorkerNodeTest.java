@@ -16,7 +16,7 @@ import coop.sahkar.proto.v1.SamplingMessage;
 import coop.sahkar.proto.v1.SignedTicket;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.ring.RingOptions;
 import coop.sahkar.worker.store.Publication;
 import coop.sahkar.worker.store.PublishOptions;
@@ -63,7 +63,7 @@ class WorkerNodeTest {
                 Publisher.publish(
                         resource("sahkar-tiny-F16.gguf"),
                         PublishOptions.local(List.of(pool.address()), time),
-                        Progress.NONE);
+                        ProgressListener.NONE);
     }
 
     @AfterEach

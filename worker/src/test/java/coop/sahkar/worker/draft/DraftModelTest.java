@@ -6,11 +6,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.proto.Span;
 import coop.sahkar.testing.TestDefaults;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.LoadedStage;
-import coop.sahkar.worker.engine.Rows;
 import coop.sahkar.worker.engine.Stage;
 import coop.sahkar.worker.engine.StageException;
-import coop.sahkar.worker.engine.TokenChance;
+import coop.sahkar.worker.engine.TokenLogprob;
 import coop.sahkar.worker.engine.Vocabulary;
 import coop.sahkar.worker.simulate.ArithmeticStage;
 import java.lang.foreign.Arena;
@@ -36,7 +36,7 @@ class DraftModelTest {
                 ArithmeticStage.shape(
                         new Span(0, BLOCKS), BLOCKS, cells, DraftModel.SEQUENCES, ROWS)) {
             @Override
-            public void compute(Rows rows) throws StageException {
+            public void compute(BatchInput rows) throws StageException {
                 if (usedCells() + rows.count() > cells) {
                     throw new StageException("no room");
                 }
@@ -104,7 +104,7 @@ class DraftModelTest {
         }
 
         @Override
-        public void compute(Rows rows) {
+        public void compute(BatchInput rows) {
             throw new IllegalStateException("broken");
         }
     }
@@ -114,14 +114,14 @@ class DraftModelTest {
         int[] all = Arrays.copyOf(text, text.length + count);
         try (Stage stage = stage(CELLS);
                 Arena arena = Arena.ofConfined()) {
-            Rows rows = new Rows(arena, 1, ArithmeticStage.WIDTH);
+            BatchInput rows = new BatchInput(arena, 1, ArithmeticStage.WIDTH);
             for (int at = 0; at < all.length - 1; at++) {
                 rows.clear();
                 rows.add(all[at], at, 0, true);
                 stage.compute(rows);
                 if (at + 1 >= text.length) {
                     all[at + 1] =
-                            TokenChance.of(stage.logits(0), ArithmeticStage.VOCABULARY, 0, 1)
+                            TokenLogprob.of(stage.logits(0), ArithmeticStage.VOCABULARY, 0, 1)
                                     .getLast()
                                     .token();
                 }
@@ -139,7 +139,7 @@ class DraftModelTest {
 
     /** Waits for so many guesses; there may be more of them, which are left out. */
     private int[] guesses(DraftSource source, int[] text, int count) throws InterruptedException {
-        Guesses made = source.behind(text, text.length);
+        DraftTokens made = source.behind(text, text.length);
         while (made.count() < count) {
             source.wants(count, true);
             made = source.behind(text, text.length);

@@ -185,7 +185,7 @@ class DrafterTest {
         }
 
         @Override
-        public Guesses behind(int[] tokens, int nowKnown) {
+        public DraftTokens behind(int[] tokens, int nowKnown) {
             goOn();
             for (int i = known; i < Math.min(nowKnown, made); i++) {
                 if (wrong(i)) {
@@ -197,7 +197,7 @@ class DrafterTest {
             made = Math.max(made, known);
             int[] guesses =
                     IntStream.range(known, made).map(i -> wrong(i) ? 50_000 : text[i]).toArray();
-            return new Guesses(guesses, IntStream.range(known, made).map(_ -> 80).toArray());
+            return new DraftTokens(guesses, IntStream.range(known, made).map(_ -> 80).toArray());
         }
 
         @Override
@@ -253,8 +253,8 @@ class DrafterTest {
         Model model =
                 new Model(text, 8000, 1000) {
                     @Override
-                    public Guesses behind(int[] tokens, int nowKnown) {
-                        return nowKnown < 60 ? super.behind(tokens, nowKnown) : Guesses.NONE;
+                    public DraftTokens behind(int[] tokens, int nowKnown) {
+                        return nowKnown < 60 ? super.behind(tokens, nowKnown) : DraftTokens.NONE;
                     }
                 };
         assertThat(millis(model, text, 100_000)).isLessThan(100 * 105 * 2);

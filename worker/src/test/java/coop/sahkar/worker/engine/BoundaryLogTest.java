@@ -20,7 +20,7 @@ class BoundaryLogTest {
     private final BoundaryLog log = log(1000);
 
     private static BoundaryLog log(long bytes) {
-        return new BoundaryLog(new LogBudget(LogRoom.inMemory(bytes)));
+        return new BoundaryLog(new LogBudget(LogStorage.inMemory(bytes)));
     }
 
     /** A frame whose tokens and hidden states are its positions. */
@@ -156,7 +156,7 @@ class BoundaryLogTest {
 
     @Test
     void theFullestLogGivesWhenTheStageRunsOut() {
-        LogBudget tight = new LogBudget(LogRoom.inMemory(10 * ROW_BYTES));
+        LogBudget tight = new LogBudget(LogStorage.inMemory(10 * ROW_BYTES));
         BoundaryLog large = new BoundaryLog(tight);
         BoundaryLog small = new BoundaryLog(tight);
         large.append(frame(0, 3, true));
@@ -172,7 +172,7 @@ class BoundaryLogTest {
 
     @Test
     void logsOfSessionsThatRestGiveFirst() {
-        LogBudget tight = new LogBudget(LogRoom.inMemory(10 * ROW_BYTES));
+        LogBudget tight = new LogBudget(LogStorage.inMemory(10 * ROW_BYTES));
         BoundaryLog running = new BoundaryLog(tight);
         BoundaryLog resting = new BoundaryLog(tight);
         running.append(frame(0, 3, true));
@@ -189,7 +189,7 @@ class BoundaryLogTest {
 
     @Test
     void theStagesOfAWorkerShareItsRoom() {
-        LogRoom room = LogRoom.inMemory(10 * ROW_BYTES);
+        LogStorage room = LogStorage.inMemory(10 * ROW_BYTES);
         BoundaryLog first = new BoundaryLog(new LogBudget(room));
         append(first, 0, 8);
         assertThat(first.start()).isZero();

@@ -15,7 +15,7 @@ final class FakeStage extends ArithmeticStage {
     static final int BLOCKS = 6;
     static final int ROWS = 16;
 
-    private final Rows expected = new Rows(Arena.ofAuto(), 1, WIDTH);
+    private final BatchInput expected = new BatchInput(Arena.ofAuto(), 1, WIDTH);
     private @Nullable String refusal;
     private boolean underWay;
     long bytesPerPosition = Long.BYTES;
@@ -42,7 +42,7 @@ final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public void compute(Rows rows) throws StageException {
+    public void compute(BatchInput rows) throws StageException {
         Runnable before = beforeCompute;
         if (before != null) {
             before.run();
@@ -62,7 +62,7 @@ final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public boolean anticipate(int sequence, Predicate<Rows> source, LongConsumer made)
+    public boolean anticipate(int sequence, Predicate<BatchInput> source, LongConsumer made)
             throws StageException {
         expected.clear();
         expected.add(0, cells(sequence), sequence, shape().tail());
@@ -97,7 +97,7 @@ final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public @Nullable ParkedKv park(int sequence, long mostBytes) {
+    public @Nullable OffloadedKv park(int sequence, long mostBytes) {
         requireRest();
         return super.park(sequence, mostBytes);
     }
@@ -114,7 +114,7 @@ final class FakeStage extends ArithmeticStage {
     }
 
     @Override
-    public boolean unpark(ParkedKv kept, int sequence) {
+    public boolean unpark(OffloadedKv kept, int sequence) {
         requireRest();
         return !losesWhatWasParked && super.unpark(kept, sequence);
     }

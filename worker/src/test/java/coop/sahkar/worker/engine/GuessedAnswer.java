@@ -1,7 +1,7 @@
 package coop.sahkar.worker.engine;
 
 import coop.sahkar.worker.draft.DraftSource;
-import coop.sahkar.worker.draft.Guesses;
+import coop.sahkar.worker.draft.DraftTokens;
 import coop.sahkar.worker.head.GenerationStart;
 import java.util.Arrays;
 import java.util.Random;
@@ -38,7 +38,7 @@ final class GuessedAnswer implements DraftSource {
     }
 
     @Override
-    public Guesses behind(int[] tokens, int nowKnown) {
+    public DraftTokens behind(int[] tokens, int nowKnown) {
         known = nowKnown;
         made = Math.max(made, known);
         int[] guesses = new int[Math.min(text.length, made) - Math.min(text.length, known)];
@@ -48,7 +48,7 @@ final class GuessedAnswer implements DraftSource {
         }
         int[] signs = new int[guesses.length];
         Arrays.fill(signs, random.nextInt(100));
-        return new Guesses(guesses, signs);
+        return new DraftTokens(guesses, signs);
     }
 
     @Override

@@ -17,7 +17,7 @@ class LogOnDiskTest {
     private static final long ALL = Long.MAX_VALUE;
 
     private final FakeDisk disk = new FakeDisk(4, PAGE_ROWS * ROW_BYTES);
-    private final LogRoom room = LogRoom.over(5 * ROW_BYTES, disk.disk);
+    private final LogStorage room = LogStorage.over(5 * ROW_BYTES, disk.disk);
     private final LogBudget budget = new LogBudget(room);
     private final BoundaryLog log = new BoundaryLog(budget);
 
@@ -131,7 +131,7 @@ class LogOnDiskTest {
     @Test
     void aDiskThatIsSlowTakesOnlySoManyPages() {
         FakeDisk slow = new FakeDisk(1000, ROW_BYTES);
-        BoundaryLog many = new BoundaryLog(new LogBudget(LogRoom.over(0, slow.disk)));
+        BoundaryLog many = new BoundaryLog(new LogBudget(LogStorage.over(0, slow.disk)));
         append(many, 0, LogDisk.MOST_WAITING);
         assertThat(many.start()).isZero();
         append(many, LogDisk.MOST_WAITING, LogDisk.MOST_WAITING + 1);
@@ -166,7 +166,8 @@ class LogOnDiskTest {
     @Test
     void aRowWiderThanAPageIsNotKept() {
         FakeDisk narrow = new FakeDisk(10, ROW_BYTES - 1);
-        BoundaryLog wide = new BoundaryLog(new LogBudget(LogRoom.over(2 * ROW_BYTES, narrow.disk)));
+        BoundaryLog wide =
+                new BoundaryLog(new LogBudget(LogStorage.over(2 * ROW_BYTES, narrow.disk)));
         append(wide, 0, 9);
         assertThat(wide.start()).isEqualTo(7);
     }
@@ -177,7 +178,7 @@ class LogOnDiskTest {
         for (int seed = 0; seed < 300; seed++) {
             Random random = new Random(seed);
             FakeDisk some = new FakeDisk(random.nextInt(8), ROW_BYTES * (1 + random.nextInt(5)));
-            LogRoom tiny = LogRoom.over((long) random.nextInt(10) * ROW_BYTES, some.disk);
+            LogStorage tiny = LogStorage.over((long) random.nextInt(10) * ROW_BYTES, some.disk);
             BoundaryLog played = new BoundaryLog(new LogBudget(tiny));
             for (int i = 0; i < 200; i++) {
                 play(random, some, played);

@@ -10,8 +10,8 @@ import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.engine.StageMessage.Frame;
 import coop.sahkar.worker.engine.StageMessage.Frames;
-import coop.sahkar.worker.engine.StageMessage.NeedFrom;
 import coop.sahkar.worker.engine.StageMessage.Open;
+import coop.sahkar.worker.engine.StageMessage.ResendRequest;
 import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
@@ -61,7 +61,7 @@ class RingFaultTest {
 
     @Test
     void aGapThatIsNotFilledIsAskedForAgainButOnlyWithTime() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         RingSimulation.Worker tail = ring.worker("w2");
         tail.core.accept(new Open(TICKET, 2, Routes.sampling(SEED)), 1);
         for (int first = 5; first < 20; first++) {
@@ -76,7 +76,7 @@ class RingFaultTest {
 
     @Test
     void cancellingFreesTheKvInAllStages() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 3);
         assertThat(ring.worker("w2").stage.usedCells()).isPositive();
@@ -88,7 +88,7 @@ class RingFaultTest {
 
     @Test
     void aHeadWithoutRoomSaysSoWithNumbers() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         for (int i = 2; i < 4; i++) {
             SealedTicket other = Routes.ticket(i, 1, ROUTE, 120);
             ring.start(Routes.start(other, i, PROMPT, MOST, new RecordingSink()));
@@ -104,7 +104,7 @@ class RingFaultTest {
 
     @Test
     void aLaterStageWithoutRoomTellsTheHead() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.with(ROUTE.subList(2, 3), 100, 4);
         ring.start(
                 Routes.start(Routes.ticket(7, 1, ROUTE, 60), 7, PROMPT, 20, new RecordingSink()));
@@ -117,7 +117,7 @@ class RingFaultTest {
 
     @Test
     void aTicketThatNeverFitsIsRefusedForGood() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(Routes.ticket(1, 1, ROUTE, 301), SEED, PROMPT, MOST, sink));
         assertThat(problem().kind()).isEqualTo(Problem.Kind.CONTEXT_LENGTH_EXCEEDED);
     }
@@ -125,7 +125,7 @@ class RingFaultTest {
     @ParameterizedTest
     @CsvSource({"w1", "w2"})
     void aLostWorkerFailsTheGenerationAndFreesTheRest(String lost) {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 3);
         ring.kill(lost);
@@ -138,7 +138,7 @@ class RingFaultTest {
 
     @Test
     void aLostHeadFreesTheStagesBehindIt() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 3);
         ring.kill("w0");
@@ -151,7 +151,7 @@ class RingFaultTest {
 
     @Test
     void twoLostHeadsAreNotToldOfEachOtherWithoutEnd() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         List<RouteStage> crossed =
                 List.of(
                         new RouteStage("w1", "host1:1", ROUTE.get(0).span()),
@@ -170,7 +170,7 @@ class RingFaultTest {
 
     @Test
     void aRefusedBatchFailsItsSessionsAndNoOthers() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 3);
         ring.worker("w1").stage.refuseNext("no slot");
@@ -188,7 +188,7 @@ class RingFaultTest {
 
     @Test
     void aRingThatFallsSilentFailsTheGenerationAndNamesWhoIsToBlame() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 3);
         ring.worker("w1").restart();
@@ -203,7 +203,7 @@ class RingFaultTest {
 
     @Test
     void framesOfAnotherRouteOrOfNobodyAreDropped() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         RingSimulation.Worker tail = ring.worker("w2");
         tail.core.accept(new Frames(List.of(frame(1, 0))), 1);
         SealedTicket second = Routes.ticket(1, 2, ROUTE, 120);
@@ -220,7 +220,7 @@ class RingFaultTest {
 
     @Test
     void aNewerRouteTakesASessionOverWhereItStands() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 9);
         int[] committed = sink.tokens.stream().mapToInt(Integer::intValue).toArray();
@@ -236,7 +236,7 @@ class RingFaultTest {
 
     @Test
     void aMalformedFrameFailsItsSessionWithASentence() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 3);
         SessionId id = TICKET.ticket().session();
@@ -253,7 +253,7 @@ class RingFaultTest {
     @ParameterizedTest
     @EnumSource(HiddenCodec.class)
     void hiddenStatesThatAreNoNumbersFailTheirSessionOnly(HiddenCodec codec) {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         RecordingSink other = new RecordingSink();
         ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
@@ -275,7 +275,7 @@ class RingFaultTest {
 
     @Test
     void aTokenThatCannotBeChosenFailsItsSessionOnly() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, FakeStage.SEED_WITHOUT_CHOICE, PROMPT, MOST, sink));
         RecordingSink other = new RecordingSink();
         ring.start(Routes.start(Routes.ticket(2, 1, ROUTE, 120), SEED, PROMPT, MOST, other));
@@ -289,7 +289,7 @@ class RingFaultTest {
 
     @Test
     void aDrainingStageEndsWhatItHasAndTakesNothingNew() {
-        RingSimulation ring = ring(LogRoom.MEMORY_BYTES);
+        RingSimulation ring = ring(LogStorage.MEMORY_BYTES);
         ring.start(Routes.start(TICKET, SEED, PROMPT, MOST, sink));
         goOnUntil(ring, () -> sink.tokens.size() == 3);
         ring.worker("w1").core.drain();
@@ -308,7 +308,7 @@ class RingFaultTest {
     }
 
     private static long asks(RingSimulation ring) {
-        return ring.sent.stream().filter(NeedFrom.class::isInstance).count();
+        return ring.sent.stream().filter(ResendRequest.class::isInstance).count();
     }
 
     private static Frame frame(int epoch, int first) {

@@ -7,8 +7,8 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.head.Reroute;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteProvider;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -32,7 +32,7 @@ class RingRepairTest {
     private static final int FED_AGAIN = 1;
 
     private final RecordingSink sink = new RecordingSink();
-    private RingSimulation ring = ring(LogRoom.MEMORY_BYTES, 0);
+    private RingSimulation ring = ring(LogStorage.MEMORY_BYTES, 0);
     private SpareRouting routing = new SpareRouting(ring, new Random(4));
 
     private static RingSimulation ring(long logBytes, int diskPages) {
@@ -146,7 +146,7 @@ class RingRepairTest {
         ring.worker("w1").core.leave();
         ring.settle();
         assertThat(sink.routes).hasSize(1);
-        ring.tick(KvGiving.KEPT_MILLIS);
+        ring.tick(KvTransferSender.KEPT_MILLIS);
         assertThat(ring.worker("w1").core.sessions()).isEmpty();
     }
 
@@ -206,7 +206,7 @@ class RingRepairTest {
         if (trouble.equals("DEAD")) {
             ring.workers.remove(leaver);
         }
-        ring.pass(KvGiving.KEPT_MILLIS);
+        ring.pass(KvTransferSender.KEPT_MILLIS);
         GenerationRingTest.assertAllFree(ring);
     }
 
@@ -217,8 +217,8 @@ class RingRepairTest {
         goOnUntil(() -> sink.tokens.size() == 8);
         ring.tamper =
                 message ->
-                        message instanceof StageMessage.KvPart part && part.positions() > 0
-                                ? new StageMessage.KvPart(
+                        message instanceof StageMessage.KvChunk part && part.positions() > 0
+                                ? new StageMessage.KvChunk(
                                         part.session(),
                                         part.epoch(),
                                         part.workerId(),
@@ -244,7 +244,7 @@ class RingRepairTest {
         ring.routing =
                 (newest, lost, why, answer) -> {
                     if (sink.tokens.size() < 20) {
-                        answer.accept(new Reroute.NoneNow(why));
+                        answer.accept(new RerouteResult.Unavailable(why));
                     } else {
                         routing.ask(newest, lost, why, answer);
                     }
@@ -264,7 +264,7 @@ class RingRepairTest {
     void withoutAnotherTheAnswerEndsAtTheStageThatLeaves() {
         start();
         goOnUntil(() -> sink.tokens.size() == 8);
-        ring.routing = Rerouting.NONE;
+        ring.routing = RouteProvider.NONE;
         ring.worker("w2").core.leave();
         ring.settle();
         assertThat(sink.routes).isEmpty();

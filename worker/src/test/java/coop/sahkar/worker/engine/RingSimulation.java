@@ -7,7 +7,7 @@ import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.SessionId;
 import coop.sahkar.worker.head.GenerationStart;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.simulate.LetterVocabulary;
 import java.lang.foreign.Arena;
 import java.util.ArrayDeque;
@@ -40,12 +40,12 @@ final class RingSimulation {
     private final EngineLimits limits;
     private final BatchPolicy policy;
     private final ArrayDeque<Runnable> answers = new ArrayDeque<>();
-    Rerouting routing = Rerouting.NONE;
+    RouteProvider routing = RouteProvider.NONE;
 
     /** What becomes of messages on their way. */
     UnaryOperator<StageMessage> tamper = UnaryOperator.identity();
 
-    private long logBytes = LogRoom.MEMORY_BYTES;
+    private long logBytes = LogStorage.MEMORY_BYTES;
     private int diskPages;
     private int pageBytes = 1;
     private long parkedBytesEach = Long.BYTES;
@@ -65,16 +65,17 @@ final class RingSimulation {
         final RouteStage place;
         final int kvCells;
         final int maxSequences;
-        StageMeter meter = new StageMeter(limits);
+        StageMetrics meter = new StageMetrics(limits);
         FakeStage stage;
         FakeDisk disk;
-        LogRoom logs;
+        LogStorage logs;
         StageCore core;
-        Foresight foresight;
+        EarlyDecode foresight;
         int largestBatch;
         int foreseen;
         private final Mailbox mailbox = new Mailbox(100, 1000);
-        private final Rows rows = new Rows(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
+        private final BatchInput rows =
+                new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
 
         Worker(RouteStage place, int kvCells, int maxSequences) {
             this.place = place;
@@ -84,7 +85,7 @@ final class RingSimulation {
             this.disk = new FakeDisk(diskPages, pageBytes);
             this.logs = room();
             this.core = core();
-            this.foresight = new Foresight(core, stage, rows, mailbox);
+            this.foresight = new EarlyDecode(core, stage, rows, mailbox);
         }
 
         private FakeStage stage() {
@@ -93,18 +94,20 @@ final class RingSimulation {
             return made;
         }
 
-        private LogRoom room() {
-            return diskPages == 0 ? LogRoom.inMemory(logBytes) : LogRoom.over(logBytes, disk.disk);
+        private LogStorage room() {
+            return diskPages == 0
+                    ? LogStorage.inMemory(logBytes)
+                    : LogStorage.over(logBytes, disk.disk);
         }
 
         /** Comes back with an empty KV and no session. */
         void restart() {
-            meter = new StageMeter(limits);
+            meter = new StageMetrics(limits);
             stage = stage();
             disk = new FakeDisk(diskPages, pageBytes);
             logs = room();
             core = core();
-            foresight = new Foresight(core, stage, rows, mailbox);
+            foresight = new EarlyDecode(core, stage, rows, mailbox);
         }
 
         void compute() {
@@ -123,7 +126,7 @@ final class RingSimulation {
             if (!came) {
                 assertThat(foresight.begin(() -> false)).isFalse();
             }
-            mailbox.put(new Inbound.FromPeer(message, nowNanos));
+            mailbox.put(new EngineEvent.FromPeer(message, nowNanos));
             if (came && foresight.begin(() -> true)) {
                 foreseen++;
             }

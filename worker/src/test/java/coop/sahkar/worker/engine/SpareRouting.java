@@ -4,8 +4,8 @@ import coop.sahkar.proto.Problem;
 import coop.sahkar.proto.RouteStage;
 import coop.sahkar.proto.SealedTicket;
 import coop.sahkar.proto.Ticket;
-import coop.sahkar.worker.head.Reroute;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RerouteResult;
+import coop.sahkar.worker.head.RouteProvider;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -18,7 +18,7 @@ import java.util.function.Consumer;
  * A coordinator for simulated rings: keeps the stages that are good and replaces the others by any
  * worker with the same blocks. It knows who was killed or leaves, not who is stopped.
  */
-final class SpareRouting implements Rerouting {
+final class SpareRouting implements RouteProvider {
     private final RingSimulation ring;
     private final Random random;
     int asked;
@@ -44,13 +44,14 @@ final class SpareRouting implements Rerouting {
     }
 
     @Override
-    public void ask(SealedTicket newest, Set<String> lost, Problem why, Consumer<Reroute> answer) {
+    public void ask(
+            SealedTicket newest, Set<String> lost, Problem why, Consumer<RerouteResult> answer) {
         asked++;
         int epoch = newest.ticket().epoch() + 1;
         answer.accept(
                 next(newest.ticket(), lost, epoch)
-                        .<Reroute>map(Reroute.Found::new)
-                        .orElseGet(() -> new Reroute.NoneNow(why)));
+                        .<RerouteResult>map(RerouteResult.Found::new)
+                        .orElseGet(() -> new RerouteResult.Unavailable(why)));
     }
 
     /** The next route; empty when a lost stage has no spare. */

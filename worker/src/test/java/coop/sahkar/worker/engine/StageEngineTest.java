@@ -9,9 +9,9 @@ import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.StageMessage.Open;
 import coop.sahkar.worker.engine.StageMessage.Probe;
-import coop.sahkar.worker.engine.StageMessage.ProbeAnswer;
+import coop.sahkar.worker.engine.StageMessage.ProbeResponse;
 import coop.sahkar.worker.head.GenerationStart;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.head.TextAssembler;
 import coop.sahkar.worker.simulate.LetterVocabulary;
 import java.time.Duration;
@@ -43,7 +43,7 @@ class StageEngineTest {
     private final Map<String, FakeStage> stages = new ConcurrentHashMap<>();
     private final Map<String, ExecutorService> wires = new ConcurrentHashMap<>();
     private final List<String> states = new CopyOnWriteArrayList<>();
-    private final List<ProbeAnswer> answers = new CopyOnWriteArrayList<>();
+    private final List<ProbeResponse> answers = new CopyOnWriteArrayList<>();
 
     @AfterEach
     void closeAll() {
@@ -62,10 +62,10 @@ class StageEngineTest {
                         () -> new LoadedStage(stage, new LetterVocabulary()),
                         links,
                         limits,
-                        LogRoom.inMemory(1 << 20),
+                        LogStorage.inMemory(1 << 20),
                         new BatchPolicy(8, 4, 2, 4, 3),
                         (state, why) -> states.add(id + " " + state + why),
-                        Rerouting.NONE,
+                        RouteProvider.NONE,
                         time);
         stages.put(id, stage);
         engines.put(id, engine);
@@ -74,7 +74,7 @@ class StageEngineTest {
     }
 
     private void wire(String from, String to, StageMessage message) {
-        if (message instanceof ProbeAnswer answer) {
+        if (message instanceof ProbeResponse answer) {
             answers.add(answer);
         }
         ExecutorService wire =
@@ -150,10 +150,10 @@ class StageEngineTest {
                         },
                         (_, _) -> {},
                         EngineLimits.DEFAULT,
-                        LogRoom.inMemory(1 << 20),
+                        LogStorage.inMemory(1 << 20),
                         BatchPolicy.DEFAULT,
                         (state, why) -> states.add(state + " " + why),
-                        Rerouting.NONE,
+                        RouteProvider.NONE,
                         time);
         engine.launch();
         soon().until(() -> engine.state() == EngineState.FAILED);

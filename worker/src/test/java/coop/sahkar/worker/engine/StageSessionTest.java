@@ -18,7 +18,7 @@ class StageSessionTest {
     private static final List<RouteStage> ROUTE = Routes.even(3);
 
     private final FakeStage stage = new FakeStage(ROUTE.get(1).span(), 100, 1);
-    private final BoundaryLog log = new BoundaryLog(new LogBudget(LogRoom.inMemory(10_000)));
+    private final BoundaryLog log = new BoundaryLog(new LogBudget(LogStorage.inMemory(10_000)));
     private final StageSession session =
             new StageSession(
                     stage,
@@ -26,7 +26,7 @@ class StageSessionTest {
                     log,
                     new StageMessage.Open(Routes.ticket(1, 1, ROUTE, 100), 1, Routes.sampling(1)),
                     0);
-    private final Rows rows = new Rows(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
+    private final BatchInput rows = new BatchInput(Arena.ofAuto(), FakeStage.ROWS, FakeStage.WIDTH);
 
     /** A frame whose tokens are {@code salt} plus the position; so are its first values. */
     private static Frame frame(int first, int end, int salt, HiddenCodec codec) {
@@ -59,7 +59,7 @@ class StageSessionTest {
 
     private int[] compute(int most) throws StageException {
         rows.clear();
-        Slice slice = session.fill(rows, FakeStage.WIDTH, most);
+        BatchSlice slice = session.fill(rows, FakeStage.WIDTH, most);
         for (int i = 0; i < rows.count(); i++) {
             float first = rows.hiddenOf(i).getAtIndex(ValueLayout.JAVA_FLOAT, 0);
             assertThat(first).isEqualTo((float) rows.token[i]);

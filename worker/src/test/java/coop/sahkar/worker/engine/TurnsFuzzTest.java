@@ -25,7 +25,7 @@ class TurnsFuzzTest {
     private static final int MOST_TOKENS = 20;
     private static final int TURNS = 12;
     private static final int REST_MILLIS = 300_000;
-    private static final long TOO_LARGE_TO_PARK = RestingSessions.LEAST_BYTES + 1;
+    private static final long TOO_LARGE_TO_PARK = PrefixCache.LEAST_BYTES + 1;
 
     /** One chat, turn after turn. */
     private static final class Chat {
@@ -208,7 +208,7 @@ class TurnsFuzzTest {
     void theMemoryOfWhatIsParkedIsBoundedAndTheOldestGoes() {
         RingSimulation ring =
                 ring(3, 100_000)
-                        .parking(RestingSessions.LEAST_BYTES / 250)
+                        .parking(PrefixCache.LEAST_BYTES / 250)
                         .with(Routes.even(2), 1000, 4);
         Chat first = new Chat(1);
         say(ring, first, Routes.even(2), Routes.prompt(100, 1));
@@ -218,7 +218,7 @@ class TurnsFuzzTest {
         say(ring, new Chat(3), Routes.even(2), Routes.prompt(100, 3));
         assertThat(ring.worker("w0").stats().resting()).isEqualTo(2);
         assertThat(ring.worker("w0").stats().restingBytes())
-                .isLessThanOrEqualTo(RestingSessions.LEAST_BYTES);
+                .isLessThanOrEqualTo(PrefixCache.LEAST_BYTES);
         int[] next = joined(second.tokens, Routes.prompt(7, 6));
         RecordingSink sink = say(ring, second, Routes.even(2), next);
         assertThat(Objects.requireNonNull(sink.end).reusedTokens()).isEqualTo(next.length - 8);
@@ -230,10 +230,10 @@ class TurnsFuzzTest {
     void memoryThatNoShardNeedsKeepsMoreUntilOneDoes() {
         RingSimulation ring =
                 ring(3, 100_000)
-                        .parking(RestingSessions.LEAST_BYTES / 250)
+                        .parking(PrefixCache.LEAST_BYTES / 250)
                         .with(Routes.even(1), 1000, 4);
         StageCore core = ring.worker("w0").core;
-        core.spare(2 * RestingSessions.LEAST_BYTES);
+        core.spare(2 * PrefixCache.LEAST_BYTES);
         for (int session = 1; session <= 4; session++) {
             say(ring, new Chat(session), Routes.even(1), Routes.prompt(100, session));
         }
@@ -286,10 +286,7 @@ class TurnsFuzzTest {
         RingSimulation ring = ring(seed, logBytes);
         ring.recurrent = seed % 4 == 3;
         List<Long> parked =
-                List.of(
-                        8L,
-                        RestingSessions.LEAST_BYTES / (1 + random.nextInt(200)),
-                        TOO_LARGE_TO_PARK);
+                List.of(8L, PrefixCache.LEAST_BYTES / (1 + random.nextInt(200)), TOO_LARGE_TO_PARK);
         ring.parking(parked.get(random.nextInt(3)));
         ring.with(route, cells, sequences).with(spares, cells, sequences);
         ring.routing = new SpareRouting(ring, random);

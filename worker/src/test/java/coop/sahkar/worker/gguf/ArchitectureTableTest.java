@@ -61,6 +61,6 @@ class ArchitectureTableTest {
                         .results()
                         .map(id -> id.group(1))
                         .toList();
-        assertThat(said).isNotEmpty().allMatch(WholeArchitectures::contains);
+        assertThat(said).isNotEmpty().allMatch(UnsplittableArchitectures::contains);
     }
 }

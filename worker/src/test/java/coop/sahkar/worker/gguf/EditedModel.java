@@ -19,7 +19,7 @@ public final class EditedModel {
     /** 1.0 as an unsigned E4M3 number. */
     private static final byte NVFP4_SCALE = 0x38;
 
-    private final Map<String, GgufLayout.Slot> slots = new LinkedHashMap<>();
+    private final Map<String, GgufLayout.TensorSpec> slots = new LinkedHashMap<>();
     private final Map<String, byte[]> data = new LinkedHashMap<>();
     private final MetadataBuilder metadata = new MetadataBuilder();
 
@@ -35,7 +35,7 @@ public final class EditedModel {
 
     /** Replaces a tensor, or appends it. */
     public EditedModel put(String name, TensorType type, List<Long> shape, byte[] bytes) {
-        slots.put(name, new GgufLayout.Slot(name, type, shape));
+        slots.put(name, new GgufLayout.TensorSpec(name, type, shape));
         data.put(name, bytes);
         return this;
     }
@@ -72,7 +72,7 @@ public final class EditedModel {
                     return true;
                 },
                 target,
-                Progress.NONE);
+                ProgressListener.NONE);
         return target;
     }
 }

@@ -82,7 +82,7 @@ class GgufFuzzTest {
         Path path = folder.resolve("seed.gguf");
         RandomModel.small(architecture, TensorType.Q4_0, 1)
                 .withBlocks(1)
-                .write(path, Progress.NONE);
+                .write(path, ProgressListener.NONE);
         return Files.readAllBytes(path);
     }
 

@@ -101,32 +101,34 @@ class GgufReaderTest {
         assertThat(metadata.whole("i16")).hasValue(-2);
         assertThat(metadata.whole("u32")).hasValue(4_294_967_295L);
         assertThat(metadata.whole("i32")).hasValue(-1);
-        assertThat(metadata.value("f32")).contains(new MetadataValue.Real(ValueType.F32, 1.5));
-        assertThat(metadata.value("yes")).contains(new MetadataValue.Flag(true));
+        assertThat(metadata.value("f32"))
+                .contains(new MetadataValue.FloatValue(ValueType.F32, 1.5));
+        assertThat(metadata.value("yes")).contains(new MetadataValue.BoolValue(true));
         assertThat(metadata.text("text")).contains("सहकार");
         assertThat(metadata.whole("u64")).hasValue(-1);
         assertThat(metadata.whole("i64")).hasValue(-5);
-        assertThat(metadata.value("f64")).contains(new MetadataValue.Real(ValueType.F64, 0.1));
+        assertThat(metadata.value("f64"))
+                .contains(new MetadataValue.FloatValue(ValueType.F64, 0.1));
         assertThat(metadata.sequenceLength("none")).isZero();
         assertThat(metadata.sequence("nested").orElseThrow().items())
                 .containsExactly(
-                        new MetadataValue.Sequence(ValueType.U32, wholes(1, 2)),
-                        new MetadataValue.Sequence(
-                                ValueType.STRING, List.of(new MetadataValue.Text("x"))));
+                        new MetadataValue.ArrayValue(ValueType.U32, wholes(1, 2)),
+                        new MetadataValue.ArrayValue(
+                                ValueType.STRING, List.of(new MetadataValue.StringValue("x"))));
     }
 
     private static List<MetadataValue> wholes(long... values) {
         return java.util.Arrays.stream(values)
-                .mapToObj(value -> (MetadataValue) new MetadataValue.Whole(ValueType.U32, value))
+                .mapToObj(value -> (MetadataValue) new MetadataValue.IntValue(ValueType.U32, value))
                 .toList();
     }
 
     @Test
     void builtMetadataReadsBackAsItWas() throws GgufException {
-        MetadataValue.Sequence nested =
-                new MetadataValue.Sequence(
+        MetadataValue.ArrayValue nested =
+                new MetadataValue.ArrayValue(
                         ValueType.ARRAY,
-                        List.of(new MetadataValue.Sequence(ValueType.U32, wholes(7, 8))));
+                        List.of(new MetadataValue.ArrayValue(ValueType.U32, wholes(7, 8))));
         Metadata built =
                 new MetadataBuilder()
                         .text("a", "über")
@@ -174,7 +176,7 @@ class GgufReaderTest {
         Metadata metadata = read(bytes.done()).metadata();
         assertThat(metadata.sequenceLength("t")).isEqualTo(tokens);
         assertThat(metadata.sequence("t").orElseThrow().items().getLast())
-                .isEqualTo(new MetadataValue.Text("▁259999"));
+                .isEqualTo(new MetadataValue.StringValue("▁259999"));
     }
 
     static Stream<Arguments> hostileHeaders() {

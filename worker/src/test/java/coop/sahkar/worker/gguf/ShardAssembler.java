@@ -25,7 +25,8 @@ public final class ShardAssembler implements GgufWriter.TensorData {
      * @throws IOException if a tensor cannot be had or does not have its digest, or the disk is
      *     full; {@code target} is then untouched
      */
-    public static void assemble(ShardPlan plan, TensorSource source, Path target, Progress progress)
+    public static void assemble(
+            ShardPlan plan, TensorSource source, Path target, ProgressListener progress)
             throws IOException {
         GgufWriter.write(plan.layout(), new ShardAssembler(plan, source), target, progress);
     }
@@ -33,8 +34,8 @@ public final class ShardAssembler implements GgufWriter.TensorData {
     @Override
     public boolean fill(int index, long offset, ByteBuffer destination) throws IOException {
         return switch (plan.pieces().get(index)) {
-            case ShardPiece.Zero _ -> false;
-            case ShardPiece.Copy(TensorEntry tensor, _) -> {
+            case ShardTensor.Zero _ -> false;
+            case ShardTensor.Copy(TensorEntry tensor, _) -> {
                 int start = destination.position();
                 source.read(tensor, offset, destination);
                 digest.update(destination.duplicate().flip().position(start));
@@ -46,7 +47,7 @@ public final class ShardAssembler implements GgufWriter.TensorData {
     @Override
     public void finished(int index) throws IOException {
         String found = ModelDigest.hex(digest);
-        if (plan.pieces().get(index) instanceof ShardPiece.Copy(TensorEntry tensor, _)
+        if (plan.pieces().get(index) instanceof ShardTensor.Copy(TensorEntry tensor, _)
                 && !found.equals(tensor.sha256())) {
             throw new GgufException(
                     "the tensor %s of %s arrived damaged: its SHA-256 is %s, not %s; fetch it again"

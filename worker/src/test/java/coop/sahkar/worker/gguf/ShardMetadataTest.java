@@ -25,31 +25,32 @@ class ShardMetadataTest {
     private ModelManifest publish(
             RandomModel model,
             UnaryOperator<MetadataBuilder> change,
-            Map<String, GgufLayout.Slot> more)
+            Map<String, GgufLayout.TensorSpec> more)
             throws IOException, InterruptedException {
         Path plain = folder.resolve("plain.gguf");
         Path changed = folder.resolve("changed.gguf");
-        model.write(plain, Progress.NONE);
+        model.write(plain, ProgressListener.NONE);
         try (GgufFile file = GgufFile.open(plain)) {
             MetadataBuilder keys = new MetadataBuilder().copy(file.metadata(), key -> true);
-            List<GgufLayout.Slot> slots = new ArrayList<>();
+            List<GgufLayout.TensorSpec> slots = new ArrayList<>();
             for (GgufTensor tensor : file.tensors()) {
-                slots.add(new GgufLayout.Slot(tensor.name(), tensor.type(), tensor.shape()));
+                slots.add(new GgufLayout.TensorSpec(tensor.name(), tensor.type(), tensor.shape()));
             }
             slots.addAll(more.values());
             GgufLayout layout = GgufLayout.of(change.apply(keys).build(), slots);
-            GgufWriter.write(layout, (index, offset, destination) -> false, changed, Progress.NONE);
+            GgufWriter.write(
+                    layout, (index, offset, destination) -> false, changed, ProgressListener.NONE);
         }
         try (GgufFile file = GgufFile.open(changed)) {
             published = file.metadata();
-            return ManifestBuilder.build(file, "changed", 1, Progress.NONE);
+            return ManifestBuilder.build(file, "changed", 1, ProgressListener.NONE);
         }
     }
 
     private static List<MetadataValue> wholes(long... values) {
         List<MetadataValue> wholes = new ArrayList<>();
         for (long value : values) {
-            wholes.add(new MetadataValue.Whole(ValueType.U32, value));
+            wholes.add(new MetadataValue.IntValue(ValueType.U32, value));
         }
         return wholes;
     }
@@ -90,11 +91,11 @@ class ShardMetadataTest {
                         keys -> keys,
                         Map.of(
                                 "rope",
-                                new GgufLayout.Slot(
+                                new GgufLayout.TensorSpec(
                                         "rope_freqs.weight", TensorType.F32, List.of(16L))));
         for (int block = 0; block < manifest.blockCount(); block++) {
             assertThat(ShardPlan.of(manifest, new Span(block, block + 1), published).pieces())
-                    .extracting(ShardPiece::name)
+                    .extracting(ShardTensor::name)
                     .containsOnlyOnce("rope_freqs.weight", "output_norm.weight");
         }
     }
@@ -146,12 +147,12 @@ class ShardMetadataTest {
     void headCountsThatAreNotOnePerBlockAreRefused() {
         for (MetadataValue wrong :
                 List.of(
-                        new MetadataValue.Sequence(ValueType.U32, wholes(2, 2, 2)),
-                        new MetadataValue.Sequence(
+                        new MetadataValue.ArrayValue(ValueType.U32, wholes(2, 2, 2)),
+                        new MetadataValue.ArrayValue(
                                 ValueType.ARRAY,
-                                List.of(new MetadataValue.Sequence(ValueType.U32, wholes(2)))),
-                        new MetadataValue.Text("2"),
-                        new MetadataValue.Whole(ValueType.I32, -2))) {
+                                List.of(new MetadataValue.ArrayValue(ValueType.U32, wholes(2)))),
+                        new MetadataValue.StringValue("2"),
+                        new MetadataValue.IntValue(ValueType.I32, -2))) {
             assertThatThrownBy(() ->
                             publish(
                                     RandomModel.small(Architecture.LLAMA, TensorType.F16, 1),
@@ -171,8 +172,8 @@ class ShardMetadataTest {
         RandomModel recent = RandomModel.small(Architecture.QWEN3, TensorType.F16, 1);
         assertThat(publish(recent, keys -> keys, Map.of()).oldestRelease())
                 .isEqualTo(LlamaRelease.V0_5);
-        GgufLayout.Slot slot =
-                new GgufLayout.Slot("blk.0.attn_gate.weight", TensorType.MXFP4, List.of(32L));
+        GgufLayout.TensorSpec slot =
+                new GgufLayout.TensorSpec("blk.0.attn_gate.weight", TensorType.MXFP4, List.of(32L));
         assertThat(publish(old, keys -> keys, Map.of("a", slot)).oldestRelease())
                 .isEqualTo(LlamaRelease.V0_5);
     }

@@ -21,21 +21,21 @@ class ShardTest {
 
     private GgufFile model(RandomModel model) throws IOException {
         Path path = folder.resolve("model.gguf");
-        model.write(path, Progress.NONE);
+        model.write(path, ProgressListener.NONE);
         return GgufFile.open(path);
     }
 
     private GgufFile shard(GgufFile file, ModelManifest manifest, Span span) throws IOException {
         Path path = folder.resolve("shard-" + span.first() + ".gguf");
         ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
-        ShardAssembler.assemble(plan, TensorSource.of(file), path, Progress.NONE);
+        ShardAssembler.assemble(plan, TensorSource.of(file), path, ProgressListener.NONE);
         GgufFile shard = GgufFile.open(path);
         assertThat(shard.fileBytes()).isEqualTo(plan.fileBytes());
         return shard;
     }
 
     private static ModelManifest manifest(GgufFile file) throws Exception {
-        return ManifestBuilder.build(file, "random", 2, Progress.NONE);
+        return ManifestBuilder.build(file, "random", 2, ProgressListener.NONE);
     }
 
     private static void assertSameData(
@@ -202,7 +202,8 @@ class ShardTest {
                         }
                     };
             Path target = folder.resolve("damaged.gguf");
-            assertThatThrownBy(() -> ShardAssembler.assemble(plan, damaging, target, Progress.NONE))
+            assertThatThrownBy(() ->
+                            ShardAssembler.assemble(plan, damaging, target, ProgressListener.NONE))
                     .isInstanceOf(GgufException.class)
                     .hasMessageContaining("blk.0.ffn_up.weight")
                     .hasMessageContaining("arrived damaged");

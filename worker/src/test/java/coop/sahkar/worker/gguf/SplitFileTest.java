@@ -22,7 +22,8 @@ class SplitFileTest {
     @BeforeEach
     void write() throws IOException {
         whole = directory.resolve("whole.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(whole, Progress.NONE);
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4)
+                .write(whole, ProgressListener.NONE);
     }
 
     @ParameterizedTest
@@ -68,7 +69,8 @@ class SplitFileTest {
     void aPartOfAnotherModelIsRefused() throws Exception {
         List<Path> parts = SplitFiles.write(whole, directory, "big", 2, false);
         Path other = directory.resolve("other.gguf");
-        RandomModel.small(Architecture.QWEN2, TensorType.Q8_0, 4).write(other, Progress.NONE);
+        RandomModel.small(Architecture.QWEN2, TensorType.Q8_0, 4)
+                .write(other, ProgressListener.NONE);
         SplitFiles.write(other, Files.createDirectory(directory.resolve("o")), "big", 2, false);
         Files.move(
                 directory.resolve("o").resolve("big-00002-of-00002.gguf"),
@@ -83,7 +85,7 @@ class SplitFileTest {
     void aManifestOfSeveralFilesHoldsTogether() throws Exception {
         List<Path> parts = SplitFiles.write(whole, directory, "big", 3, false);
         try (GgufFile file = GgufFile.open(parts.get(1))) {
-            ModelManifest manifest = ManifestBuilder.build(file, "big", 1, Progress.NONE);
+            ModelManifest manifest = ManifestBuilder.build(file, "big", 1, ProgressListener.NONE);
             assertThat(manifest.partBytes()).hasSize(3);
             assertThat(manifest.partBytes().get(2)).isEqualTo(Files.size(parts.get(2)));
             assertThat(DefaultName.of(file.model(), parts.get(1).getFileName().toString()))
@@ -95,7 +97,8 @@ class SplitFileTest {
     void partsAreFoundWithCopySuffixesAndUpperCaseExtensions(@TempDir Path downloads)
             throws Exception {
         Path source = downloads.resolve("source.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1).write(source, Progress.NONE);
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1)
+                .write(source, ProgressListener.NONE);
         List<Path> written = SplitFiles.write(source, downloads, "a", 2, false);
         Path first = Files.move(written.get(0), downloads.resolve("a-00001-of-00002 (1).gguf"));
         Path second = Files.move(written.get(1), downloads.resolve("a-00002-of-00002.GGUF"));

@@ -41,19 +41,19 @@ public final class SplitFiles {
         if (index == 0) {
             builder.copy(file.metadata(), _ -> true);
         }
-        return builder.put("split.no", new MetadataValue.Whole(ValueType.U16, index))
-                .put("split.count", new MetadataValue.Whole(ValueType.U16, count))
+        return builder.put("split.no", new MetadataValue.IntValue(ValueType.U16, index))
+                .put("split.count", new MetadataValue.IntValue(ValueType.U16, count))
                 .put(
                         "split.tensors.count",
-                        new MetadataValue.Whole(ValueType.I32, file.tensors().size()))
+                        new MetadataValue.IntValue(ValueType.I32, file.tensors().size()))
                 .build();
     }
 
     private static void write(GgufFile file, Metadata metadata, List<GgufTensor> own, Path target)
             throws IOException {
-        List<GgufLayout.Slot> slots =
+        List<GgufLayout.TensorSpec> slots =
                 own.stream()
-                        .map(one -> new GgufLayout.Slot(one.name(), one.type(), one.shape()))
+                        .map(one -> new GgufLayout.TensorSpec(one.name(), one.type(), one.shape()))
                         .toList();
         GgufWriter.write(
                 GgufLayout.of(metadata, slots),
@@ -65,6 +65,6 @@ public final class SplitFiles {
                     return true;
                 },
                 target,
-                Progress.NONE);
+                ProgressListener.NONE);
     }
 }

@@ -29,7 +29,8 @@ class ZeroCheckTest {
     @BeforeAll
     static void writeModel(@TempDir Path shared) throws IOException {
         healthy = shared.resolve("healthy.gguf");
-        RandomModel.small(Architecture.QWEN2, TensorType.Q8_0, 1).write(healthy, Progress.NONE);
+        RandomModel.small(Architecture.QWEN2, TensorType.Q8_0, 1)
+                .write(healthy, ProgressListener.NONE);
     }
 
     @BeforeEach
@@ -63,7 +64,7 @@ class ZeroCheckTest {
 
     private static Optional<String> check(Path file) throws Exception {
         try (GgufFile opened = GgufFile.open(file)) {
-            return ZeroCheck.check(opened.model(), opened.scan(1, Progress.NONE));
+            return ZeroCheck.check(opened.model(), opened.scan(1, ProgressListener.NONE));
         }
     }
 

@@ -254,7 +254,7 @@ final class HeadServiceTest {
     void theTailIsToldWhatEndsAnAnswerThatMustGoOn() throws Exception {
         assertThat(refusal(sampled(s -> s.addStopTokens(258))).field()).isEqualTo("stop_token_ids");
         run(sampled(s -> s.addStopTokens('x').setMinTokens(9)));
-        Sampling.Ends ends = started().sampling().ends();
+        Sampling.Stop ends = started().sampling().ends();
         assertThat(ends.tokens()).containsExactly((int) 'x', ByteVocabulary.END);
         assertThat(ends.least()).isEqualTo(9);
     }

@@ -16,8 +16,8 @@ final class Responses {
             List<Tool> tools,
             String prompt,
             String response) {
-        Spelling spelling =
-                ChatSpelling.of(
+        Detokenizer spelling =
+                ChatDetokenizers.of(
                         ChatTemplate.of(template, "", ""),
                         vocabulary,
                         tools,

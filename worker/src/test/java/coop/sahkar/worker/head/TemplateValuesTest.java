@@ -16,7 +16,7 @@ class TemplateValuesTest {
                         new ChatTurn("assistant", "", List.of(call("call_0"), call("call_1")), ""),
                         result("call_0"),
                         result("call_1"));
-        assertThat(TemplateValues.messages(turns, TemplateValues.Calls.PARSED, false))
+        assertThat(TemplateValues.messages(turns, TemplateValues.CallStyle.PARSED, false))
                 .filteredOn(message -> "tool".equals(message.get("role")))
                 .extracting(message -> message.get("tool_call_id"))
                 .containsExactly("call00000", "call00001", "call00002");

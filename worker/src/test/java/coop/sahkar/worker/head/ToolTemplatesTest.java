@@ -79,7 +79,7 @@ final class ToolTemplatesTest {
                             String text = rendered.text();
                             assertThat(text).contains("Finds trains.", VALUE, "the-result");
                             if (template.thoughts()
-                                    .filter(ThoughtTags::channels)
+                                    .filter(ReasoningTags::channels)
                                     .isEmpty()) { // its test has the tokens that it takes
                                 assertThat(TemplateValues.parsed(called(template, text)))
                                         .isEqualTo(TemplateValues.parsed(ARGUMENTS));
@@ -100,7 +100,9 @@ final class ToolTemplatesTest {
                 };
         TextAssembler assembler =
                 new TextAssembler(
-                        ChatSpelling.of(template, BYTES, List.of(TOOL), new int[0]), List.of(), 0);
+                        ChatDetokenizers.of(template, BYTES, List.of(TOOL), new int[0]),
+                        List.of(),
+                        0);
         StringBuilder answer = new StringBuilder();
         for (int token : BYTES.tokenize(written, false, true)) {
             answer.append(assembler.accept(token));

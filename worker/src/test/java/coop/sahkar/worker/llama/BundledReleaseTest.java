@@ -91,7 +91,7 @@ class BundledReleaseTest {
             assertThat(release.resolve("LICENSE")).isNotEmptyFile();
             Matcher version = RELEASE.matcher(metadata(release));
             assertThat(version.find()).isTrue();
-            assertThat(ParameterLayout.of(Version.parse(version.group(1)))).isNotEmpty();
+            assertThat(ParameterLayout.of(LlamaVersion.parse(version.group(1)))).isNotEmpty();
             String symbols = symbols(release);
             assertThat(called)
                     .as("functions that %s has", release.getFileName())
@@ -139,9 +139,9 @@ class BundledReleaseTest {
                             },
                             "a release");
             LlamaAbi abi = LlamaAbi.of(symbols, "a release");
-            var _ = new ModelCalls(symbols);
-            var _ = new ContextCalls(symbols);
-            var _ = new SamplerCalls(symbols, abi);
+            var _ = new ModelBindings(symbols);
+            var _ = new ContextBindings(symbols);
+            var _ = new SamplerBindings(symbols, abi);
         }
         names.remove("llama_kv_self_seq_rm");
         return names;

@@ -111,7 +111,7 @@ class DryPenaltyTest {
 
     /** The DRY sampler of llama.cpp b4916. */
     private record Reference(
-            SamplerCalls calls, LlamaVocabulary vocabulary, MethodHandle init, Arena arena) {
+            SamplerBindings calls, LlamaVocabulary vocabulary, MethodHandle init, Arena arena) {
         private static final int CONTEXT = 1024;
         private static final int TOKEN_FLOATS = 3;
 

@@ -7,7 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageShape;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -25,7 +25,7 @@ class EmbeddingTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(TestModels.old(), TestModels.tiny(), 0)) {
             float[] own;
-            Rows rows = rows(arena, model.width());
+            BatchInput rows = rows(arena, model.width());
             try (LlamaStage stage = model.openWhole(OPTIONS)) {
                 rows.wantNormed();
                 stage.compute(rows);
@@ -36,8 +36,8 @@ class EmbeddingTest {
         }
     }
 
-    private static Rows rows(Arena arena, int width) {
-        Rows rows = new Rows(arena, 16, width);
+    private static BatchInput rows(Arena arena, int width) {
+        BatchInput rows = new BatchInput(arena, 16, width);
         for (int i = 0; i < PROMPT.length; i++) {
             rows.add(PROMPT[i], i, 0, i == PROMPT.length - 1);
         }
@@ -45,11 +45,11 @@ class EmbeddingTest {
     }
 
     /** From a context that is opened for embeddings and nothing else. */
-    private float[] embedding(Arena arena, LlamaModel model, Rows rows) throws Throwable {
+    private float[] embedding(Arena arena, LlamaModel model, BatchInput rows) throws Throwable {
         LlamaLibrary library = model.library();
         MemorySegment context =
                 model.openContext(
-                        new ContextWish(
+                        new ContextConfig(
                                 OPTIONS, OPTIONS.maxSequences(), true, MemorySegment.NULL, false));
         try {
             Span all = new Span(0, model.blocks());

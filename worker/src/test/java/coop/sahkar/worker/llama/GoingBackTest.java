@@ -4,11 +4,11 @@ import static coop.sahkar.worker.llama.TestModels.feed;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
-import coop.sahkar.worker.engine.ParkedKv;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
+import coop.sahkar.worker.engine.OffloadedKv;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
@@ -54,7 +54,7 @@ class GoingBackTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = load(library, architecture);
                 LlamaStage stage = open(model)) {
-            Rows rows = new Rows(arena, MOST, model.width());
+            BatchInput rows = new BatchInput(arena, MOST, model.width());
             float[] right = feed(stage, rows, 0, 0, MOST);
             for (int sequence = 1; sequence < SEQUENCES; sequence++) {
                 feed(stage, rows, sequence, 0, MOST);
@@ -87,8 +87,8 @@ class GoingBackTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = load(library, Architecture.GPT_OSS);
                 LlamaStage stage = open(model)) {
-            feed(stage, new Rows(arena, MOST, model.width()), 0, 0, 40);
-            try (ParkedKv kv = Objects.requireNonNull(stage.park(0, Long.MAX_VALUE))) {
+            feed(stage, new BatchInput(arena, MOST, model.width()), 0, 0, 40);
+            try (OffloadedKv kv = Objects.requireNonNull(stage.park(0, Long.MAX_VALUE))) {
                 ByteBuffer all = kv.piece(0, (int) kv.bytes());
                 for (int positions : new int[] {16, 32, 39, 41, 64}) {
                     assertThat(stage.adopt(positions, List.of(all))).isNull();
@@ -112,8 +112,8 @@ class GoingBackTest {
 
     private static int parked(LlamaStage stage, int sequence, int wanted, boolean overALink) {
         if (!stage.recurrent()) {
-            try (ParkedKv kv = Objects.requireNonNull(stage.park(sequence, Long.MAX_VALUE));
-                    ParkedKv sent = stage.adopt(MOST, List.of(kv.piece(0, (int) kv.bytes())))) {
+            try (OffloadedKv kv = Objects.requireNonNull(stage.park(sequence, Long.MAX_VALUE));
+                    OffloadedKv sent = stage.adopt(MOST, List.of(kv.piece(0, (int) kv.bytes())))) {
                 assertThat(stage.unpark(overALink ? Objects.requireNonNull(sent) : kv, sequence))
                         .isTrue();
             }
@@ -124,7 +124,7 @@ class GoingBackTest {
     private LlamaModel load(LlamaLibrary library, Architecture architecture)
             throws IOException, StageException {
         Path file = folder.resolve("model.gguf");
-        RandomModel.small(architecture, TensorType.F32, 1).write(file, Progress.NONE);
+        RandomModel.small(architecture, TensorType.F32, 1).write(file, ProgressListener.NONE);
         return LlamaModel.load(library, file, 0);
     }
 

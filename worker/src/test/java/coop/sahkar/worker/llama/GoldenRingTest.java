@@ -12,18 +12,18 @@ import coop.sahkar.testing.TestDefaults;
 import coop.sahkar.worker.engine.BatchPolicy;
 import coop.sahkar.worker.engine.EngineLimits;
 import coop.sahkar.worker.engine.LoadedStage;
-import coop.sahkar.worker.engine.LogRoom;
+import coop.sahkar.worker.engine.LogStorage;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.StageEngine;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.ShardAssembler;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.TensorSource;
 import coop.sahkar.worker.head.GenerationStart;
-import coop.sahkar.worker.head.Rerouting;
+import coop.sahkar.worker.head.RouteProvider;
 import coop.sahkar.worker.head.TextAssembler;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -78,12 +78,12 @@ class GoldenRingTest {
 
     private void launch() throws Exception {
         try (GgufFile file = GgufFile.open(TestModels.tiny())) {
-            ModelManifest manifest = ManifestBuilder.build(file, "tiny", 1, Progress.NONE);
+            ModelManifest manifest = ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
             for (int i = 0; i < 3; i++) {
                 Span span = new Span(2 * i, 2 * i + 2);
                 Path shard = folder.resolve("shard-" + i + ".gguf");
                 ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
-                ShardAssembler.assemble(plan, TensorSource.of(file), shard, Progress.NONE);
+                ShardAssembler.assemble(plan, TensorSource.of(file), shard, ProgressListener.NONE);
                 models.add(LlamaModel.load(TestModels.usual(), shard, 0));
                 route.add(new RouteStage("w" + i, "host" + i + ":1", span));
             }
@@ -102,10 +102,10 @@ class GoldenRingTest {
                             (to, message) ->
                                     assertThat(engine(to.workerId()).offer(message)).isTrue(),
                             EngineLimits.DEFAULT,
-                            LogRoom.inMemory(LogRoom.MEMORY_BYTES),
+                            LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                             BatchPolicy.DEFAULT,
                             (_, _) -> {},
-                            Rerouting.NONE,
+                            RouteProvider.NONE,
                             TestDefaults.TIME);
             engines.put(place.workerId(), engine);
         }

@@ -2,7 +2,7 @@ package coop.sahkar.worker.llama;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.engine.TokenSampler;
 import java.lang.foreign.Arena;
@@ -54,7 +54,7 @@ class GoldenTest {
         List<Integer> output = new ArrayList<>();
         try (Arena arena = Arena.ofConfined();
                 TokenSampler sampler = stage.sampler(TestModels.greedy())) {
-            Rows rows = new Rows(arena, CHUNK, stage.shape().width());
+            BatchInput rows = new BatchInput(arena, CHUNK, stage.shape().width());
             int row = -1;
             for (int at = 0; at < prompt.length; ) {
                 rows.clear();

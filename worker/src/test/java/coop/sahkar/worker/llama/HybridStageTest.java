@@ -5,10 +5,10 @@ import static coop.sahkar.worker.llama.TestModels.token;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
 import java.io.IOException;
@@ -34,7 +34,8 @@ class HybridStageTest {
     @BeforeEach
     void writeModel() throws IOException {
         file = folder.resolve("model.gguf");
-        RandomModel.small(Architecture.QWEN35, TensorType.F32, 1).write(file, Progress.NONE);
+        RandomModel.small(Architecture.QWEN35, TensorType.F32, 1)
+                .write(file, ProgressListener.NONE);
     }
 
     @ParameterizedTest(allowZeroInvocations = true)
@@ -44,7 +45,7 @@ class HybridStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, file, 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
-            Rows rows = new Rows(arena, ROWS, stage.shape().width());
+            BatchInput rows = new BatchInput(arena, ROWS, stage.shape().width());
             feed(stage, rows, 0, 0, 10);
             float[] once = feed(stage, rows, 0, 10, 11);
             for (int again = 0; again < 3; again++) {
@@ -78,7 +79,7 @@ class HybridStageTest {
                 LlamaStage alone = model.openWhole(TestModels.options(MOST, 1, MOST));
                 LlamaStage stage =
                         model.openWhole(TestModels.options(SEQUENCES * MOST, SEQUENCES, ROWS))) {
-            Rows rows = new Rows(arena, MOST, stage.shape().width());
+            BatchInput rows = new BatchInput(arena, MOST, stage.shape().width());
             float[][] right = new float[MOST][];
             for (int at = 0; at < MOST; at++) {
                 right[at] = feed(alone, rows, 0, at, at + 1);
@@ -112,7 +113,7 @@ class HybridStageTest {
     }
 
     /** One more position of every sequence that has room. */
-    private static void together(LlamaStage stage, Rows rows, int[] held, float[][] right)
+    private static void together(LlamaStage stage, BatchInput rows, int[] held, float[][] right)
             throws StageException {
         rows.clear();
         for (int sequence = SEQUENCES - 1; sequence >= 0; sequence--) {

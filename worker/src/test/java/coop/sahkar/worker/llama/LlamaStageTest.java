@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.within;
 
-import coop.sahkar.worker.engine.ParkedKv;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
+import coop.sahkar.worker.engine.OffloadedKv;
 import coop.sahkar.worker.engine.StageException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
@@ -28,12 +28,12 @@ class LlamaStageTest {
         return TestModels.libraries();
     }
 
-    private static Rows rows(Arena arena, LlamaStage stage) {
-        return new Rows(arena, ROWS, stage.shape().width());
+    private static BatchInput rows(Arena arena, LlamaStage stage) {
+        return new BatchInput(arena, ROWS, stage.shape().width());
     }
 
     /** Appends positions {@code [from, end)} of a fixed text and answers the last one's logits. */
-    private static float[] feed(LlamaStage stage, Rows rows, int sequence, int from, int end)
+    private static float[] feed(LlamaStage stage, BatchInput rows, int sequence, int from, int end)
             throws StageException {
         int last = -1;
         for (int at = from; at < end; ) {
@@ -56,7 +56,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 1, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 10);
             float[] once = feed(stage, rows, 0, 10, 20);
             stage.truncate(0, 10);
@@ -81,7 +81,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 1, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             float[] wide = feed(stage, rows, 0, 0, ROWS);
             stage.truncate(0, 0);
             assertThat(feed(stage, rows, 0, 0, ROWS)).isEqualTo(wide);
@@ -94,7 +94,7 @@ class LlamaStageTest {
         }
     }
 
-    private static float[] oneByOne(LlamaStage stage, Rows rows) throws StageException {
+    private static float[] oneByOne(LlamaStage stage, BatchInput rows) throws StageException {
         feed(stage, rows, 0, 0, 1);
         for (int at = 1; at < ROWS - 1; at++) {
             feed(stage, rows, 0, at, at + 1);
@@ -108,7 +108,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(256, 3, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 30);
             float[] own = feed(stage, rows, 0, 30, 31);
             stage.copyPrefix(0, 2, 30);
@@ -130,7 +130,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 10);
             float[] next = feed(stage, rows, 0, 10, 11);
             stage.truncate(0, 10);
@@ -147,7 +147,7 @@ class LlamaStageTest {
         }
     }
 
-    private static boolean noToken(Rows row) {
+    private static boolean noToken(BatchInput row) {
         row.token[0] = -1;
         return true;
     }
@@ -199,11 +199,11 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 3, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             feed(stage, rows, 0, 0, 30);
             float[] own = feed(stage, rows, 0, 30, 31);
             stage.truncate(0, 30);
-            try (ParkedKv parked = parked(stage, 0)) {
+            try (OffloadedKv parked = parked(stage, 0)) {
                 assertThat(parked.positions()).isEqualTo(30);
                 assertThat(feed(stage, rows, 1, 0, 40)).doesNotContain(Float.NaN);
                 stage.truncate(1, 0);
@@ -223,12 +223,12 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             int cells = stage.shape().kvCells();
             assertThat(stage.park(0, Long.MAX_VALUE)).as("of nothing").isNull();
             feed(stage, rows, 0, 0, 30);
             assertThat(stage.park(0, 1000)).as("in too little memory").isNull();
-            try (ParkedKv parked = parked(stage, 0)) {
+            try (OffloadedKv parked = parked(stage, 0)) {
                 feed(stage, rows, 1, 0, cells);
                 assertThat(stage.unpark(parked, 0)).isFalse();
                 stage.truncate(1, cells - 20);
@@ -252,14 +252,14 @@ class LlamaStageTest {
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage from = model.openWhole(TestModels.options(128, 2, ROWS));
                 LlamaStage to = model.openWhole(TestModels.options(256, 3, ROWS))) {
-            Rows rows = rows(arena, from);
+            BatchInput rows = rows(arena, from);
             feed(from, rows, 0, 0, 12);
             feed(from, rows, 1, 0, 30);
             float[] own = feed(from, rows, 1, 30, 31);
             from.truncate(1, 30);
             assertThat(to.kvFormat()).isEqualTo(from.kvFormat()).contains(library.release());
             byte[] state;
-            try (ParkedKv parked = parked(from, 1)) {
+            try (OffloadedKv parked = parked(from, 1)) {
                 state = new byte[(int) parked.bytes()];
                 int half = state.length / 2;
                 parked.piece(0, half).get(state, 0, half);
@@ -277,7 +277,7 @@ class LlamaStageTest {
                 lie[at] ^= (byte) (1 + random.nextInt(255));
                 assertRefused(to, 30, lie);
             }
-            try (ParkedKv adopted = adopted(to, 30, state)) {
+            try (OffloadedKv adopted = adopted(to, 30, state)) {
                 assertThat(to.unpark(adopted, 2)).isTrue();
             }
             assertThat(feed(to, rows(arena, to), 2, 30, 31)).isEqualTo(own);
@@ -286,19 +286,19 @@ class LlamaStageTest {
 
     /** It is refused before or after llama.cpp has looked at it, and leaves nothing behind. */
     private static void assertRefused(LlamaStage stage, int positions, byte[] state) {
-        try (ParkedKv adopted = stage.adopt(positions, List.of(ByteBuffer.wrap(state)))) {
+        try (OffloadedKv adopted = stage.adopt(positions, List.of(ByteBuffer.wrap(state)))) {
             assertThat(adopted != null && stage.unpark(adopted, 2)).isFalse();
         }
         assertThat(stage.park(2, Long.MAX_VALUE)).isNull();
     }
 
-    private static ParkedKv adopted(LlamaStage stage, int positions, byte[] state) {
+    private static OffloadedKv adopted(LlamaStage stage, int positions, byte[] state) {
         ByteBuffer one = ByteBuffer.wrap(state, 0, 100).slice();
         ByteBuffer two = ByteBuffer.wrap(state, 100, state.length - 100).slice();
         return Objects.requireNonNull(stage.adopt(positions, List.of(one, two)));
     }
 
-    private static ParkedKv parked(LlamaStage stage, int sequence) {
+    private static OffloadedKv parked(LlamaStage stage, int sequence) {
         return Objects.requireNonNull(stage.park(sequence, Long.MAX_VALUE));
     }
 
@@ -308,7 +308,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(ROWS, 2, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             int cells = stage.shape().kvCells();
             feed(stage, rows, 0, 0, cells - 1);
             assertThatThrownBy(() -> feed(stage, rows, 1, 0, 5))
@@ -326,7 +326,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(256, 64, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             int cells = stage.shape().kvCells();
             for (int sequence = 0; sequence < 64; sequence++) {
                 feed(stage, rows, sequence, 0, cells / 64);
@@ -345,7 +345,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             rows.add(token(0), 0, 0, false);
             rows.add(token(0), 0, 1, true);
             rows.add(token(1), 1, 0, true);
@@ -371,7 +371,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 2, 8))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             refused(stage, rows, "a batch of 0 rows");
             rows.add(1536, 0, 0, true);
             refused(stage, rows, "token 1536");
@@ -396,11 +396,12 @@ class LlamaStageTest {
                 rows.add(1, at, 0, true);
             }
             refused(stage, rows, "a batch of 9 rows");
-            assertThat(feed(stage, new Rows(arena, 8, 256), 0, 0, 3)).doesNotContain(Float.NaN);
+            assertThat(feed(stage, new BatchInput(arena, 8, 256), 0, 0, 3))
+                    .doesNotContain(Float.NaN);
         }
     }
 
-    private static void refused(LlamaStage stage, Rows rows, String sentence) {
+    private static void refused(LlamaStage stage, BatchInput rows, String sentence) {
         assertThatThrownBy(() -> stage.compute(rows))
                 .isInstanceOf(StageException.class)
                 .hasMessageContaining(sentence);
@@ -411,7 +412,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofShared();
                 LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0);
                 LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS))) {
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             rows.add(1, 0, 0, true);
             assertThatThrownBy(() -> elsewhere(() -> stage.compute(rows)))
                     .isInstanceOf(WrongThreadException.class);
@@ -451,7 +452,7 @@ class LlamaStageTest {
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(TestModels.usual(), TestModels.tiny(), 0)) {
             LlamaStage stage = model.openWhole(TestModels.options(128, 2, ROWS));
-            Rows rows = rows(arena, stage);
+            BatchInput rows = rows(arena, stage);
             rows.add(1, 0, 0, true);
             stage.compute(rows);
             var logits = stage.logits(0);

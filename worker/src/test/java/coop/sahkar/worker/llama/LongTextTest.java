@@ -40,18 +40,18 @@ class LongTextTest {
 
     @Test
     void stretchesEndWhereEveryPatternEndsAWord() {
-        assertThat(Stretches.longest("")).isZero();
-        assertThat(Stretches.longest("four word text")).isEqualTo(4);
-        assertThat(Stretches.longest("12345678ab")).isEqualTo(8);
-        assertThat(Stretches.longest("中文，中文。中文")).isEqualTo(3);
-        assertThat(Stretches.longest("don't")).isEqualTo(5);
+        assertThat(LongWords.longest("")).isZero();
+        assertThat(LongWords.longest("four word text")).isEqualTo(4);
+        assertThat(LongWords.longest("12345678ab")).isEqualTo(8);
+        assertThat(LongWords.longest("中文，中文。中文")).isEqualTo(3);
+        assertThat(LongWords.longest("don't")).isEqualTo(5);
     }
 
     @Test
     void onlyLongStretchesAreCutAndNoCharacterIsHalved() {
-        assertThat(Stretches.cut("", 3)).containsExactly("");
-        assertThat(Stretches.cut("one two", 3)).containsExactly("one two");
-        assertThat(Stretches.cut("a bcdefgh i", 3)).containsExactly("a bcd", "efg", "h i");
-        assertThat(Stretches.cut("🤝🤝🤝", 3)).containsExactly("🤝", "🤝", "🤝");
+        assertThat(LongWords.cut("", 3)).containsExactly("");
+        assertThat(LongWords.cut("one two", 3)).containsExactly("one two");
+        assertThat(LongWords.cut("a bcdefgh i", 3)).containsExactly("a bcd", "efg", "h i");
+        assertThat(LongWords.cut("🤝🤝🤝", 3)).containsExactly("🤝", "🤝", "🤝");
     }
 }

@@ -42,7 +42,7 @@ class ParameterLayoutTest {
     }
 
     private static List<ParameterLayout> layouts(String version) {
-        return ParameterLayout.of(Version.parse(version));
+        return ParameterLayout.of(LlamaVersion.parse(version));
     }
 
     @Test

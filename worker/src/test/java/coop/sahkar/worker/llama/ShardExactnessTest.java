@@ -6,14 +6,14 @@ import static org.assertj.core.api.Assertions.within;
 
 import coop.sahkar.proto.LlamaRelease;
 import coop.sahkar.proto.Span;
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.StageException;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.EditedModel;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.ShardAssembler;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.TensorSource;
@@ -156,10 +156,11 @@ class ShardExactnessTest {
     void everyChainGivesTheLogitsOfTheWholeModel(LlamaLibrary library, RandomModel random)
             throws Exception {
         Path path = folder.resolve("model.gguf");
-        random.write(path, Progress.NONE);
+        random.write(path, ProgressListener.NONE);
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest = ManifestBuilder.build(file, "random", 1, Progress.NONE);
+            ModelManifest manifest =
+                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             List<float[]> whole;
             try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest)) {
                 whole = unsharded.run(random.vocabulary(), false);
@@ -186,7 +187,7 @@ class ShardExactnessTest {
     void nvfp4ScalesStayWithTheirTensors(LlamaLibrary library) throws Exception {
         Path plain = folder.resolve("plain.gguf");
         RandomModel random = RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1);
-        random.write(plain, Progress.NONE);
+        random.write(plain, ProgressListener.NONE);
         EditedModel edited =
                 new EditedModel(plain)
                         .nvfp4("blk.3.ffn_down.weight")
@@ -199,7 +200,8 @@ class ShardExactnessTest {
                         .write(folder.resolve("scaled.gguf"));
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(scaled)) {
-            ModelManifest manifest = ManifestBuilder.build(file, "scaled", 1, Progress.NONE);
+            ModelManifest manifest =
+                    ManifestBuilder.build(file, "scaled", 1, ProgressListener.NONE);
             List<float[]> whole;
             try (Chain unsharded = Chain.of(arena, library, List.of(scaled), manifest);
                     Chain without = Chain.of(arena, library, List.of(unscaled), manifest)) {
@@ -250,10 +252,11 @@ class ShardExactnessTest {
                         TensorType.F32,
                         true,
                         1);
-        random.write(path, Progress.NONE);
+        random.write(path, ProgressListener.NONE);
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest = ManifestBuilder.build(file, "random", 1, Progress.NONE);
+            ModelManifest manifest =
+                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             try (Chain unsharded = Chain.of(arena, library, List.of(path), manifest);
                     Chain one = Chain.of(arena, library, cut(file, manifest, 1), manifest);
                     Chain three = Chain.of(arena, library, cut(file, manifest, 3), manifest)) {
@@ -280,15 +283,17 @@ class ShardExactnessTest {
     @Test
     void hiddenStatesThatAreNoNumbersAreRefused() throws Exception {
         Path path = folder.resolve("model.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1).write(path, Progress.NONE);
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 1)
+                .write(path, ProgressListener.NONE);
         try (Arena arena = Arena.ofConfined();
                 GgufFile file = GgufFile.open(path)) {
-            ModelManifest manifest = ManifestBuilder.build(file, "random", 1, Progress.NONE);
+            ModelManifest manifest =
+                    ManifestBuilder.build(file, "random", 1, ProgressListener.NONE);
             List<Path> shards = cut(file, manifest, 2);
             try (Chain chain = Chain.of(arena, TestModels.usual(), shards, manifest)) {
                 LlamaStage head = chain.stages().getFirst();
                 LlamaStage tail = chain.stages().getLast();
-                Rows rows = chain.rows().getLast();
+                BatchInput rows = chain.rows().getLast();
                 rows.add(0, 0, 0, true);
                 rows.add(0, 1, 0, true);
                 for (float bad : new float[] {Float.NaN, Float.NEGATIVE_INFINITY}) {
@@ -303,7 +308,7 @@ class ShardExactnessTest {
                 assertThatThrownBy(head::hiddenStates).isInstanceOf(IllegalStateException.class);
                 assertThatThrownBy(() -> head.logits(0))
                         .isInstanceOf(IllegalArgumentException.class);
-                Rows narrow = new Rows(arena, CHUNK, 128);
+                BatchInput narrow = new BatchInput(arena, CHUNK, 128);
                 narrow.add(0, 2, 0, true);
                 assertThatThrownBy(() -> tail.compute(narrow))
                         .isInstanceOf(StageException.class)
@@ -317,12 +322,12 @@ class ShardExactnessTest {
     void positionsWithoutAnEmbeddingAreRefused(LlamaLibrary library) throws Exception {
         Path path = folder.resolve("model.gguf");
         RandomModel random = RandomModel.small(Architecture.GPT2, TensorType.Q8_0, 1);
-        random.write(path, Progress.NONE);
+        random.write(path, ProgressListener.NONE);
         int known = random.context();
         try (Arena arena = Arena.ofConfined();
                 LlamaModel model = LlamaModel.load(library, path, 0);
                 LlamaStage stage = model.openWhole(TestModels.options(2 * known, 1, known))) {
-            Rows rows = new Rows(arena, known, random.width());
+            BatchInput rows = new BatchInput(arena, known, random.width());
             for (int position = 0; position < known; position++) {
                 rows.add(3, position, 0, false);
             }
@@ -373,14 +378,14 @@ class ShardExactnessTest {
         for (Span span : spans(manifest, stages)) {
             Path shard = folder.resolve("shard-%d-%d.gguf".formatted(stages, span.first()));
             ShardPlan plan = ShardPlan.of(manifest, span, file.metadata());
-            ShardAssembler.assemble(plan, TensorSource.of(file), shard, Progress.NONE);
+            ShardAssembler.assemble(plan, TensorSource.of(file), shard, ProgressListener.NONE);
             shards.add(shard);
         }
         return shards;
     }
 
     /** Stages in a row, in one process and on one thread. */
-    private record Chain(List<LlamaModel> models, List<LlamaStage> stages, List<Rows> rows)
+    private record Chain(List<LlamaModel> models, List<LlamaStage> stages, List<BatchInput> rows)
             implements AutoCloseable {
         static Chain of(Arena arena, LlamaLibrary library, List<Path> files, ModelManifest manifest)
                 throws StageException {
@@ -388,14 +393,14 @@ class ShardExactnessTest {
             List<LlamaModel> models = new ArrayList<>();
             List<LlamaStage> stages = new ArrayList<>();
             List<Span> spans = spans(manifest, count);
-            List<Rows> rows = new ArrayList<>();
+            List<BatchInput> rows = new ArrayList<>();
             for (int i = 0; i < count; i++) {
                 models.add(LlamaModel.load(library, files.get(i), 0));
                 stages.add(
                         models.get(i)
                                 .openStage(
                                         spans.get(i), manifest.blockCount(), AS_WORKERS_HAVE_IT));
-                rows.add(new Rows(arena, CHUNK, manifest.width()));
+                rows.add(new BatchInput(arena, CHUNK, manifest.width()));
             }
             return new Chain(models, stages, rows);
         }
@@ -446,7 +451,7 @@ class ShardExactnessTest {
                             .isTrue();
                     assertThat(made[0]).isTrue();
                 } else {
-                    Rows row = rows.get(i);
+                    BatchInput row = rows.get(i);
                     row.clear();
                     row.add(0, position, 0, true);
                     fill(row, position, vocabulary, before);
@@ -457,7 +462,7 @@ class ShardExactnessTest {
         }
 
         private static boolean fill(
-                Rows row, int position, int vocabulary, @Nullable LlamaStage before) {
+                BatchInput row, int position, int vocabulary, @Nullable LlamaStage before) {
             assertThat(row.position[0]).isEqualTo(position);
             row.token[0] = token(position, 0, vocabulary);
             if (before != null) {
@@ -468,7 +473,7 @@ class ShardExactnessTest {
         }
 
         private void clear() {
-            for (Rows one : rows) {
+            for (BatchInput one : rows) {
                 one.clear();
             }
         }
@@ -476,7 +481,7 @@ class ShardExactnessTest {
         private void add(int sequence, int[] next, int vocabulary) {
             int position = next[sequence]++;
             int token = token(position, sequence, vocabulary);
-            for (Rows one : rows) {
+            for (BatchInput one : rows) {
                 one.add(token, position, sequence, true);
                 one.wantNormed();
             }

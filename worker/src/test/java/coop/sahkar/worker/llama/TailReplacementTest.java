@@ -13,18 +13,18 @@ import coop.sahkar.worker.draft.Drafter;
 import coop.sahkar.worker.engine.BatchPolicy;
 import coop.sahkar.worker.engine.EngineLimits;
 import coop.sahkar.worker.engine.LoadedStage;
-import coop.sahkar.worker.engine.LogRoom;
+import coop.sahkar.worker.engine.LogStorage;
 import coop.sahkar.worker.engine.RecordingSink;
 import coop.sahkar.worker.engine.SteppedEngine;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.ShardAssembler;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.TensorSource;
 import coop.sahkar.worker.head.GenerationStart;
-import coop.sahkar.worker.head.Reroute;
+import coop.sahkar.worker.head.RerouteResult;
 import coop.sahkar.worker.head.TextAssembler;
 import coop.sahkar.worker.ring.SamplingAdapter;
 import java.nio.file.Path;
@@ -64,11 +64,11 @@ class TailReplacementTest {
     @BeforeAll
     void load(@TempDir Path folder) throws Exception {
         try (GgufFile file = GgufFile.open(TestModels.tiny())) {
-            ModelManifest manifest = ManifestBuilder.build(file, "tiny", 1, Progress.NONE);
+            ModelManifest manifest = ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
             for (RouteStage place : List.of(HEAD, TAIL, SPARE)) {
                 Path shard = folder.resolve(place.workerId() + ".gguf");
                 ShardPlan plan = ShardPlan.of(manifest, place.span(), file.metadata());
-                ShardAssembler.assemble(plan, TensorSource.of(file), shard, Progress.NONE);
+                ShardAssembler.assemble(plan, TensorSource.of(file), shard, ProgressListener.NONE);
                 LlamaLibrary library = place.equals(SPARE) ? TestModels.old() : TestModels.usual();
                 models.put(place, LlamaModel.load(library, shard, 0));
             }
@@ -187,9 +187,9 @@ class TailReplacementTest {
                     assertThat(peer == null || peer.offer(message)).isTrue();
                 },
                 EngineLimits.DEFAULT,
-                LogRoom.inMemory(LogRoom.MEMORY_BYTES),
+                LogStorage.inMemory(LogStorage.MEMORY_BYTES),
                 BatchPolicy.DEFAULT,
-                (_, _, _, answer) -> answer.accept(new Reroute.Found(ticket(2, SPARE))),
+                (_, _, _, answer) -> answer.accept(new RerouteResult.Found(ticket(2, SPARE))),
                 () -> nowNanos);
     }
 

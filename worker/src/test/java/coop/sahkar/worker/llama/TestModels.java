@@ -1,6 +1,6 @@
 package coop.sahkar.worker.llama;
 
-import coop.sahkar.worker.engine.Rows;
+import coop.sahkar.worker.engine.BatchInput;
 import coop.sahkar.worker.engine.Sampling;
 import coop.sahkar.worker.engine.StageException;
 import java.lang.foreign.ValueLayout;
@@ -106,7 +106,7 @@ final class TestModels {
     }
 
     /** Appends positions of a made-up text in one batch, and answers the last one's logits. */
-    static float[] feed(LlamaStage stage, Rows rows, int sequence, int from, int end)
+    static float[] feed(LlamaStage stage, BatchInput rows, int sequence, int from, int end)
             throws StageException {
         rows.clear();
         for (int at = from; at < end; at++) {

@@ -8,7 +8,7 @@ import coop.sahkar.worker.gguf.GgufWriter;
 import coop.sahkar.worker.gguf.Metadata;
 import coop.sahkar.worker.gguf.MetadataBuilder;
 import coop.sahkar.worker.gguf.MetadataValue;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.ValueType;
 import java.io.IOException;
@@ -69,7 +69,7 @@ public final class TestVocabularies {
             boolean printable = (value > ' ' && value <= '~') || (value > 0xA0 && value != 0xAD);
             tokens.put(Character.toString(printable ? value : unprintable++), NORMAL);
         }
-        var merge = new MetadataValue.Text("\u0100 \u0101"); // llama.cpp requires one
+        var merge = new MetadataValue.StringValue("\u0100 \u0101"); // llama.cpp requires one
         return keys(tokens, control, userDefined)
                 .text("tokenizer.ggml.model", "gpt2")
                 .text("tokenizer.ggml.pre", preTokenizer)
@@ -103,8 +103,8 @@ public final class TestVocabularies {
         List<MetadataValue> texts = new ArrayList<>();
         List<MetadataValue> types = new ArrayList<>();
         tokens.forEach((text, type) -> {
-            texts.add(new MetadataValue.Text(text));
-            types.add(new MetadataValue.Whole(ValueType.I32, type));
+            texts.add(new MetadataValue.StringValue(text));
+            types.add(new MetadataValue.IntValue(ValueType.I32, type));
         });
         return new MetadataBuilder()
                 .sequence("tokenizer.ggml.tokens", ValueType.STRING, texts)
@@ -127,7 +127,8 @@ public final class TestVocabularies {
                         .copy(tokenizer, key -> key.startsWith("tokenizer."))
                         .build();
         long size = keys.sequence("tokenizer.ggml.tokens").orElseThrow().items().size();
-        List<GgufLayout.Slot> slots = new ArrayList<>(List.of(slot("token_embd", WIDTH, size)));
+        List<GgufLayout.TensorSpec> slots =
+                new ArrayList<>(List.of(slot("token_embd", WIDTH, size)));
         for (String norm : List.of("output_norm", "blk.0.attn_norm", "blk.0.ffn_norm")) {
             slots.add(slot(norm, WIDTH));
         }
@@ -145,7 +146,8 @@ public final class TestVocabularies {
         try {
             Path file = Files.createTempFile("sahkar-vocabulary", ".gguf");
             file.toFile().deleteOnExit();
-            GgufWriter.write(GgufLayout.of(keys, slots), (_, _, _) -> false, file, Progress.NONE);
+            GgufWriter.write(
+                    GgufLayout.of(keys, slots), (_, _, _) -> false, file, ProgressListener.NONE);
             return LlamaModel.load(library, file, 0);
         } catch (IOException e) {
             throw new UncheckedIOException(e);
@@ -154,7 +156,7 @@ public final class TestVocabularies {
         }
     }
 
-    private static GgufLayout.Slot slot(String name, Long... shape) {
-        return new GgufLayout.Slot(name + ".weight", TensorType.F32, List.of(shape));
+    private static GgufLayout.TensorSpec slot(String name, Long... shape) {
+        return new GgufLayout.TensorSpec(name + ".weight", TensorType.F32, List.of(shape));
     }
 }

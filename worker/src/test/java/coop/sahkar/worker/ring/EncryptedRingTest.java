@@ -203,8 +203,9 @@ class EncryptedRingTest {
     @Test
     void aForeignSessionsFramesAreRefused() throws Exception {
         RingMessage frames =
-                MessagePublisher.toWire(
-                        new Addressed(Pool.frames(Pool.frame(ticket, 1, 1)), 2), HiddenCodec.F32);
+                RingMessageEncoder.toWire(
+                        new AddressedMessage(Pool.frames(Pool.frame(ticket, 1, 1)), 2),
+                        HiddenCodec.F32);
         assertThat(refusalOf("w7", "w7", frames)).contains("by its ticket only");
     }
 

@@ -96,8 +96,9 @@ final class HostilePeerTest {
 
     private RingMessage frame(UnaryOperator<Frame.Builder> change) {
         RingMessage good =
-                MessagePublisher.toWire(
-                        new Addressed(Pool.frames(Pool.frame(ticket, 1, 1)), 2), HiddenCodec.F32);
+                RingMessageEncoder.toWire(
+                        new AddressedMessage(Pool.frames(Pool.frame(ticket, 1, 1)), 2),
+                        HiddenCodec.F32);
         Frame.Builder frame = change.apply(good.getFrames().getFrames(0).toBuilder());
         return RingMessage.newBuilder().setFrames(Frames.newBuilder().addFrames(frame)).build();
     }

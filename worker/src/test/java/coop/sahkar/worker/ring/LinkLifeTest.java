@@ -246,7 +246,7 @@ final class LinkLifeTest {
                     .links()
                     .send(
                             quietStage(peer),
-                            new StageMessage.KvPart(
+                            new StageMessage.KvChunk(
                                     new SessionId(1, 1), 2, "w0", 1, 3, 0, new int[] {5}, cache));
             Thread closing = Thread.ofPlatform().daemon().start(leaver::close);
             await().until(() -> closing.getState() == Thread.State.TIMED_WAITING);

@@ -41,7 +41,7 @@ final class Pool implements AutoCloseable {
     private final Time time;
     private final List<ReservedPort> ports = new ArrayList<>();
     final List<Worker> workers = new ArrayList<>();
-    RelayPath relay =
+    RelayConnector relay =
             (to, _) -> {
                 throw new IOException("there is no relay");
             };

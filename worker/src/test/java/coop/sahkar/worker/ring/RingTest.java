@@ -13,9 +13,9 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.testing.ManualTime;
 import coop.sahkar.testing.ReservedPort;
 import coop.sahkar.testing.TestDefaults;
-import coop.sahkar.worker.engine.Beginning;
-import coop.sahkar.worker.engine.Keep;
+import coop.sahkar.worker.engine.CachedPrefix;
 import coop.sahkar.worker.engine.Links;
+import coop.sahkar.worker.engine.SharedPrefix;
 import coop.sahkar.worker.engine.StageMessage;
 import coop.sahkar.worker.engine.StageShape;
 import java.net.InetAddress;
@@ -46,7 +46,7 @@ final class RingTest {
             var progress = new StageMessage.Progress(id, 1, 2);
             var token = new StageMessage.Token(id, 1, 3, 42, List.of(), List.of(), 12_000);
             var tokens = new StageMessage.Tokens(List.of(token));
-            var need = new StageMessage.NeedFrom(id, 1, 1);
+            var need = new StageMessage.ResendRequest(id, 1, 1);
             var failed =
                     new StageMessage.Failed(
                             id, 1, Problem.of(Problem.Kind.OVERLOADED, "full"), "w2");
@@ -86,31 +86,32 @@ final class RingTest {
             SessionId id = ticket.ticket().session();
             Pool.Worker leaver = pool.worker(0);
             Pool.Worker heir = pool.worker(1);
-            Keep keep = new Keep(2, 3, 1, 4, new Beginning(new SessionId(8, 9), 7, 5));
+            CachedPrefix keep =
+                    new CachedPrefix(2, 3, 1, 4, new SharedPrefix(new SessionId(8, 9), 7, 5));
             var open = new StageMessage.Open(ticket, 1, Pool.GREEDY, keep, pool.ticket(1, 1));
             leaver.send(heir, open);
             await().until(() -> heir.inbox.messages.size() == 1);
             StageMessage.Open opened = heir.inbox.of(StageMessage.Open.class).getFirst();
             assertThat(Objects.requireNonNull(opened.before()).ticket().epoch()).isEqualTo(1);
             assertThat(opened.keep()).isEqualTo(keep);
-            var wanted = new StageMessage.KvWanted("w0", ticket, 1, 1, 20, "kind", 4096);
+            var wanted = new StageMessage.KvRequest("w0", ticket, 1, 1, 20, "kind", 4096);
             heir.send(leaver, wanted);
             await().until(() -> heir.inbox.messages.size() == 2);
-            StageMessage.KvPart none = heir.inbox.of(StageMessage.KvPart.class).getFirst();
+            StageMessage.KvChunk none = heir.inbox.of(StageMessage.KvChunk.class).getFirst();
             assertThat(none.positions()).as("worker 0 has no such blocks").isZero();
             StageShape shape = new StageShape(heir.stage.span(), 6, Pool.WIDTH, 0, 64, 2, 8);
             leaver.ring.directory().register(Pool.MODEL, shape, leaver.inbox);
             heir.send(leaver, wanted);
             await().until(() -> leaver.inbox.messages.size() == 1);
-            StageMessage.KvWanted came = leaver.inbox.of(StageMessage.KvWanted.class).getFirst();
+            StageMessage.KvRequest came = leaver.inbox.of(StageMessage.KvRequest.class).getFirst();
             assertThat(came.ticket().ticket()).isEqualTo(ticket.ticket());
             assertThat(came.offset()).isEqualTo(4096);
             assertThat(came.format()).isEqualTo("kind");
             ByteBuffer piece = ByteBuffer.wrap(new byte[] {1, 2, 3}).asReadOnlyBuffer();
             leaver.send(
-                    heir, new StageMessage.KvPart(id, 2, "w9", 2, 8, 4, new int[] {5, 6}, piece));
+                    heir, new StageMessage.KvChunk(id, 2, "w9", 2, 8, 4, new int[] {5, 6}, piece));
             await().until(() -> heir.inbox.messages.size() == 3);
-            StageMessage.KvPart part = heir.inbox.of(StageMessage.KvPart.class).getLast();
+            StageMessage.KvChunk part = heir.inbox.of(StageMessage.KvChunk.class).getLast();
             assertThat(part.workerId()).as("who sent it, not whom it names").isEqualTo("w0");
             assertThat(part.part()).isEqualTo(piece);
             assertThat(part.tokens()).containsExactly(5, 6);

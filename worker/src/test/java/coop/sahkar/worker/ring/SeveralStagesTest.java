@@ -10,9 +10,9 @@ import coop.sahkar.proto.Span;
 import coop.sahkar.proto.Ticket;
 import coop.sahkar.proto.Tickets;
 import coop.sahkar.worker.engine.StageMessage.Close;
-import coop.sahkar.worker.engine.StageMessage.NeedFrom;
 import coop.sahkar.worker.engine.StageMessage.Open;
 import coop.sahkar.worker.engine.StageMessage.Progress;
+import coop.sahkar.worker.engine.StageMessage.ResendRequest;
 import coop.sahkar.worker.engine.StageShape;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -34,9 +34,9 @@ class SeveralStagesTest {
             await().until(() -> middle.inbox.messages.size() == 1);
             middle.ring.links().send(tail, new Open(ticket, 2, Pool.GREEDY));
             middle.ring.links().send(tail, Pool.frames(Pool.frame(ticket, 0, 3)));
-            middle.send(first, new NeedFrom(ID, 1, 1));
+            middle.send(first, new ResendRequest(ID, 1, 1));
             await().until(() -> last.messages.size() == 2);
-            await().until(() -> first.inbox.messages.equals(List.of(new NeedFrom(ID, 1, 1))));
+            await().until(() -> first.inbox.messages.equals(List.of(new ResendRequest(ID, 1, 1))));
             first.ring.links().send(first.stage, new Progress(ID, 1, 2));
             await().until(() -> first.inbox.messages.contains(new Progress(ID, 1, 2)));
             first.send(middle, new Close(ID, 1));
@@ -60,8 +60,8 @@ class SeveralStagesTest {
             first.ring.links().send(behind, new Open(ticket, 1, Pool.GREEDY));
             first.ring.links().send(behind, Pool.frames(Pool.frame(ticket, 0, 3)));
             await().until(() -> second.messages.size() == 2);
-            first.ring.links().send(first.stage, new NeedFrom(ID, 1, 1));
-            await().until(() -> first.inbox.messages.equals(List.of(new NeedFrom(ID, 1, 1))));
+            first.ring.links().send(first.stage, new ResendRequest(ID, 1, 1));
+            await().until(() -> first.inbox.messages.equals(List.of(new ResendRequest(ID, 1, 1))));
         }
     }
 
@@ -91,7 +91,7 @@ class SeveralStagesTest {
             SealedTicket ticket = pool.ticket(1, 1);
             pool.admitAtHead(ticket);
             SessionDirectory directory = pool.worker(0).ring.directory();
-            assertThat(directory.find(ID, 1, SessionPlaces.ANY)).isNotNull();
+            assertThat(directory.find(ID, 1, SessionStages.ANY)).isNotNull();
             assertThat(directory.find(ID, 1, 2)).isNull();
         }
     }

@@ -19,10 +19,10 @@ final class Pieces {
         /** A shard that has all pieces, in another order, behind a header. */
         ShardLayout layout() {
             byte[] header = "a header of our own".getBytes(StandardCharsets.UTF_8);
-            List<ShardLayout.Placed> placed = new ArrayList<>();
+            List<ShardLayout.PlacedPiece> placed = new ArrayList<>();
             long position = 64;
             for (Piece piece : pieces.reversed()) {
-                placed.add(new ShardLayout.Placed(piece, position));
+                placed.add(new ShardLayout.PlacedPiece(piece, position));
                 position += piece.bytes() + 5;
             }
             return new ShardLayout(
@@ -37,7 +37,7 @@ final class Pieces {
             for (ShardLayout.Literal literal : layout.literals()) {
                 file.put((int) literal.position(), literal.bytes(), 0, literal.bytes().limit());
             }
-            for (ShardLayout.Placed placed : layout.pieces()) {
+            for (ShardLayout.PlacedPiece placed : layout.pieces()) {
                 Piece piece = placed.piece();
                 file.put((int) placed.position(), bytes, (int) piece.offset(), (int) piece.bytes());
             }

@@ -18,7 +18,7 @@ import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.EditedModel;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.ShardAssembler;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.SplitFiles;
@@ -60,7 +60,8 @@ class PublisherTest {
     @BeforeAll
     static void writeModel(@TempDir Path shared) throws Exception {
         path = shared.resolve("Random Model.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(path, Progress.NONE);
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4)
+                .write(path, ProgressListener.NONE);
     }
 
     @BeforeEach
@@ -139,11 +140,11 @@ class PublisherTest {
     }
 
     private void fetchesEveryKindOfShard(Path named) throws Exception {
-        try (Publication publication = Publisher.publish(named, options(), Progress.NONE);
+        try (Publication publication = Publisher.publish(named, options(), ProgressListener.NONE);
                 GgufFile original = GgufFile.open(named)) {
             assertThat(publication.modelId()).startsWith("random-model@");
             ModelManifest manifest =
-                    new PoolModels(coordinators(), Transport.OPEN, time)
+                    new ModelsClient(coordinators(), Transport.OPEN, time)
                             .manifest(publication.modelId());
             int blocks = manifest.blockCount();
             TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);
@@ -166,7 +167,7 @@ class PublisherTest {
                             ShardPlan.of(manifest, span, original.metadata()),
                             TensorSource.of(original),
                             expected,
-                            Progress.NONE);
+                            ProgressListener.NONE);
                     assertThat(Files.mismatch(stored.path(), expected))
                             .as("%s", span)
                             .isEqualTo(-1);
@@ -179,9 +180,9 @@ class PublisherTest {
     void aWorkersShardServesAnotherWorkerWhenThePublisherHasGone() throws Exception {
         ModelManifest manifest;
         TensorStore first = TensorStore.open(directory.resolve("first"), 1L << 30, time);
-        try (Publication publication = Publisher.publish(path, options(), Progress.NONE)) {
+        try (Publication publication = Publisher.publish(path, options(), ProgressListener.NONE)) {
             manifest =
-                    new PoolModels(coordinators(), Transport.OPEN, time)
+                    new ModelsClient(coordinators(), Transport.OPEN, time)
                             .manifest(publication.modelId());
             obtain(first, manifest, publication.sources()).close();
         }
@@ -216,7 +217,7 @@ class PublisherTest {
 
     @Test
     void theManifestSurvivesTheWire() throws Exception {
-        try (Publication publication = Publisher.publish(path, options(), Progress.NONE)) {
+        try (Publication publication = Publisher.publish(path, options(), ProgressListener.NONE)) {
             Manifest wire =
                     Objects.requireNonNull(published.get(publication.modelId())).getManifest();
             assertThat(ManifestCodec.encode(ManifestCodec.decode(wire))).isEqualTo(wire);
@@ -228,8 +229,8 @@ class PublisherTest {
     void waitsForALeaderAndSaysWhenTheModelWasThereAlready() throws Exception {
         refusals.set(2);
         PublishOptions options = options();
-        Publisher.publish(path, options, Progress.NONE).close();
-        try (Publication again = Publisher.publish(path, options, Progress.NONE)) {
+        Publisher.publish(path, options, ProgressListener.NONE).close();
+        try (Publication again = Publisher.publish(path, options, ProgressListener.NONE)) {
             assertThat(again.alreadyPublished()).isTrue();
         }
     }
@@ -238,7 +239,7 @@ class PublisherTest {
     void refusesWhatIsNoModel() throws Exception {
         Path text = directory.resolve("text.gguf");
         Files.writeString(text, "not a model at all, but long enough to hold a header");
-        assertThatThrownBy(() -> Publisher.publish(text, options(), Progress.NONE))
+        assertThatThrownBy(() -> Publisher.publish(text, options(), ProgressListener.NONE))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("text.gguf");
         assertThat(published).isEmpty();
@@ -247,7 +248,7 @@ class PublisherTest {
     @Test
     void refusesABadSourceByName() {
         PublishOptions options = options().withSources(List.of("ftp://example.org/x.gguf"), true);
-        assertThatThrownBy(() -> Publisher.publish(path, options, Progress.NONE))
+        assertThatThrownBy(() -> Publisher.publish(path, options, ProgressListener.NONE))
                 .isInstanceOf(StoreException.class)
                 .hasMessageContaining("ftp://example.org/x.gguf");
     }
@@ -263,13 +264,14 @@ class PublisherTest {
         byte[] bytes = Files.readAllBytes(path);
         Arrays.fill(bytes, bytes.length / 2, bytes.length * 6 / 10, (byte) 0);
         Path damaged = Files.write(directory.resolve("damaged.gguf"), bytes);
-        try (Publication publication = Publisher.publish(damaged, options(), Progress.NONE)) {
+        try (Publication publication =
+                Publisher.publish(damaged, options(), ProgressListener.NONE)) {
             assertThat(publication.warning().orElseThrow()).contains("may be damaged", "blk.3.");
         }
         published.clear();
         Arrays.fill(bytes, bytes.length * 6 / 10, bytes.length, (byte) 0);
         Path incomplete = Files.write(directory.resolve("incomplete.gguf"), bytes);
-        assertThatThrownBy(() -> Publisher.publish(incomplete, options(), Progress.NONE))
+        assertThatThrownBy(() -> Publisher.publish(incomplete, options(), ProgressListener.NONE))
                 .hasMessageContainingAll("incomplete.gguf is incomplete", "output.weight (100 %)");
         assertThat(published).isEmpty();
     }
@@ -278,7 +280,7 @@ class PublisherTest {
     void aChatTemplateThatCannotBeRenderedCostsTheChatOnly() throws Exception {
         Path broken = withTemplate();
         PublishOptions options = options();
-        try (Publication publication = Publisher.publish(broken, options, Progress.NONE)) {
+        try (Publication publication = Publisher.publish(broken, options, ProgressListener.NONE)) {
             assertThat(publication.chatProblem()).contains("chat template", "line 1");
         }
         assertThat(published).hasSize(1);
@@ -287,14 +289,14 @@ class PublisherTest {
     @Test
     void aModelWithoutATemplateSaysSoUnlessItIsGivenOne() throws Exception {
         PublishOptions options = options();
-        try (Publication publication = Publisher.publish(path, options, Progress.NONE)) {
+        try (Publication publication = Publisher.publish(path, options, ProgressListener.NONE)) {
             assertThat(publication.chatProblem()).contains("has no chat template");
         }
-        PublishOptions given = options.withChatTemplate(GivenTemplate.read("zephyr"));
-        try (Publication publication = Publisher.publish(path, given, Progress.NONE)) {
+        PublishOptions given = options.withChatTemplate(ChatTemplateOverride.read("zephyr"));
+        try (Publication publication = Publisher.publish(path, given, ProgressListener.NONE)) {
             assertThat(publication.chatProblem()).isEmpty();
             ModelManifest manifest =
-                    new PoolModels(coordinators(), Transport.OPEN, time)
+                    new ModelsClient(coordinators(), Transport.OPEN, time)
                             .manifest(publication.modelId());
             TensorStore files = TensorStore.open(directory.resolve("store"), 1L << 30, time);
             try (StoredFile head = obtain(files, manifest, publication.sources());
@@ -309,14 +311,14 @@ class PublisherTest {
     @Test
     void aModelThatIsPublishedAgainKeepsTheTemplateThatItWasGiven() throws Exception {
         PublishOptions options = options();
-        PublishOptions given = options.withChatTemplate(GivenTemplate.read("zephyr"));
-        Publisher.publish(path, given, Progress.NONE).close();
-        try (Publication again = Publisher.publish(path, options, Progress.NONE)) {
+        PublishOptions given = options.withChatTemplate(ChatTemplateOverride.read("zephyr"));
+        Publisher.publish(path, given, ProgressListener.NONE).close();
+        try (Publication again = Publisher.publish(path, options, ProgressListener.NONE)) {
             assertThat(again.alreadyPublished()).isTrue();
             assertThat(again.chatProblem()).isEmpty();
         }
-        PublishOptions other = options.withChatTemplate(GivenTemplate.read("chatml"));
-        Publisher.publish(path, other, Progress.NONE).close();
+        PublishOptions other = options.withChatTemplate(ChatTemplateOverride.read("chatml"));
+        Publisher.publish(path, other, ProgressListener.NONE).close();
         assertThat(published).hasSize(2);
     }
 }

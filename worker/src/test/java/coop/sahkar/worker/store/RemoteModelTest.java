@@ -11,7 +11,7 @@ import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.ManifestBuilder;
 import coop.sahkar.worker.gguf.ModelManifest;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.ShardAssembler;
 import coop.sahkar.worker.gguf.ShardPlan;
 import coop.sahkar.worker.gguf.SplitFiles;
@@ -21,11 +21,11 @@ import coop.sahkar.worker.gguf.TensorSummary;
 import coop.sahkar.worker.gguf.TensorType;
 import coop.sahkar.worker.gguf.ZeroCheck;
 import coop.sahkar.worker.gguf.synthetic.RandomModel;
-import coop.sahkar.worker.hub.Hub;
+import coop.sahkar.worker.hub.HubClient;
 import coop.sahkar.worker.hub.HubModel;
 import coop.sahkar.worker.hub.HubName;
 import coop.sahkar.worker.hub.SmallHub;
-import coop.sahkar.worker.web.Web;
+import coop.sahkar.worker.web.WebClient;
 import io.grpc.Server;
 import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
 import java.net.InetAddress;
@@ -57,7 +57,8 @@ class RemoteModelTest {
     @BeforeAll
     static void writeModels() throws Exception {
         whole = Files.createDirectory(models.resolve("one")).resolve("tiny-Q8_0.gguf");
-        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4).write(whole, Progress.NONE);
+        RandomModel.small(Architecture.LLAMA, TensorType.Q8_0, 4)
+                .write(whole, ProgressListener.NONE);
         SplitFiles.write(
                 whole, Files.createDirectory(models.resolve("several")), "tiny-Q8_0", 3, true);
     }
@@ -76,19 +77,19 @@ class RemoteModelTest {
     }
 
     private RemoteModel open(String name, Map<String, String> environment) throws Exception {
-        Web web = Web.of(environment, TestDefaults.HANG);
-        HubModel found = new Hub(web, time).find(HubName.of(name, "").orElseThrow());
+        WebClient web = WebClient.of(environment, TestDefaults.HANG);
+        HubModel found = new HubClient(web, time).find(HubName.of(name, "").orElseThrow());
         return RemoteModel.open(found, web, time);
     }
 
     private static ModelManifest manifest(ModelOrigin origin) throws Exception {
         return new ManifestBuilder(origin.model(), "tiny", "")
-                .build(TensorSummary.digests(origin.scan(1, Progress.NONE)));
+                .build(TensorSummary.digests(origin.scan(1, ProgressListener.NONE)));
     }
 
     private static ModelManifest manifest(Path path) throws Exception {
         try (GgufFile file = GgufFile.open(path)) {
-            return ManifestBuilder.build(file, "tiny", 1, Progress.NONE);
+            return ManifestBuilder.build(file, "tiny", 1, ProgressListener.NONE);
         }
     }
 
@@ -117,7 +118,7 @@ class RemoteModelTest {
     void aHubThatSendsOtherBytesThanItPromisesIsNotBelieved() throws Exception {
         try (RemoteModel one = open("user/one", hub.environment())) {
             hub.lies = true;
-            assertThatThrownBy(() -> one.scan(1, Progress.NONE))
+            assertThatThrownBy(() -> one.scan(1, ProgressListener.NONE))
                     .isInstanceOf(StoreException.class)
                     .hasMessageContaining("other bytes for the file tiny-Q8_0.gguf");
         }
@@ -186,15 +187,15 @@ class RemoteModelTest {
         hub.add("user/Tiny-1B-GGUF", directory, "");
         try (RemoteModel model = open("user/Tiny-1B-GGUF", hub.environment())) {
             assertThat(model.defaultName()).isEqualTo("tiny-1b-q8_0");
-            List<TensorSummary> summaries = model.scan(1, Progress.NONE);
+            List<TensorSummary> summaries = model.scan(1, ProgressListener.NONE);
             assertThatThrownBy(() -> ZeroCheck.check(model.model(), summaries))
                     .hasMessageContainingAll("is incomplete", "output.weight (100 %)");
         }
     }
 
     private Source source(String name) throws Exception {
-        Web web = Web.of(hub.environment(), TestDefaults.HANG);
-        HubModel found = new Hub(web, time).find(HubName.of(name, "").orElseThrow());
+        WebClient web = WebClient.of(hub.environment(), TestDefaults.HANG);
+        HubModel found = new HubClient(web, time).find(HubName.of(name, "").orElseThrow());
         String address = found.addresses().getFirst().toString();
         int stallMillis = FetchPolicy.DEFAULT.stallMillis();
         return new HttpSource(address, List.of(found.bytes()), web, stallMillis, time);
@@ -260,7 +261,7 @@ class RemoteModelTest {
                         ShardPlan.of(manifest, span, original.metadata()),
                         TensorSource.of(original),
                         expected,
-                        Progress.NONE);
+                        ProgressListener.NONE);
                 try (StoredFile stored =
                         store.obtain(
                                 manifest,

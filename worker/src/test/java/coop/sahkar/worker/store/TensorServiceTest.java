@@ -77,12 +77,12 @@ class TensorServiceTest {
     }
 
     /** A tensor that is never all sent. */
-    private static Optional<TensorCatalog.Held> endless(String piece) {
+    private static Optional<TensorCatalog.Handle> endless(String piece) {
         if (!piece.equals("endless")) {
             return Optional.empty();
         }
         return Optional.of(
-                new TensorCatalog.Held() {
+                new TensorCatalog.Handle() {
                     @Override
                     public long bytes() {
                         return 1L << 40;

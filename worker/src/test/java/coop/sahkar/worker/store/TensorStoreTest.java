@@ -104,7 +104,7 @@ class TensorStoreTest {
         source.tripAt = Long.MAX_VALUE;
         Path partial = directory.resolve(Pieces.MODEL).resolve(KEY.label() + ".partial");
         // Which pieces were there when it ended is a matter of threads.
-        for (ShardLayout.Placed piece : file.layout().pieces()) {
+        for (ShardLayout.PlacedPiece piece : file.layout().pieces()) {
             if (piece.piece().bytes() > 3) {
                 damage(partial, piece.position() + 3);
             }
@@ -165,7 +165,7 @@ class TensorStoreTest {
         try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {
             path = stored.path();
         }
-        ShardLayout.Placed damaged = file.layout().pieces().get(2);
+        ShardLayout.PlacedPiece damaged = file.layout().pieces().get(2);
         damage(path, damaged.position() + 10);
         source.given.set(0);
         try (StoredFile stored = obtain(TensorStore.open(directory, AMPLE, TestDefaults.TIME))) {

@@ -52,15 +52,15 @@ final class RandomArchitecture {
 
     private final RandomModel model;
     private final Architecture architecture;
-    private final Set<Trait> traits;
-    private final RandomStates states;
+    private final Set<ArchitectureTrait> traits;
+    private final RandomRecurrentBlocks states;
     private final List<RandomTensor> tensors = new ArrayList<>();
 
     private RandomArchitecture(RandomModel model) {
         this.model = model;
         this.architecture = model.architecture();
-        this.traits = Trait.of(architecture);
-        this.states = new RandomStates(this, model, traits);
+        this.traits = ArchitectureTrait.of(architecture);
+        this.states = new RandomRecurrentBlocks(this, model, traits);
     }
 
     static Metadata metadata(RandomModel model) {
@@ -92,16 +92,16 @@ final class RandomArchitecture {
                         .f32(prefix + "rope.freq_base", ROPE_BASE)
                         .u32(prefix + "rope.dimension_count", model.headLength())
                         .u32(prefix + "vocab_size", model.vocabulary());
-        if (has(Trait.BIASED_NORMS) || has(Trait.MEAN_NORMS)) {
+        if (has(ArchitectureTrait.BIASED_NORMS) || has(ArchitectureTrait.MEAN_NORMS)) {
             keys.f32(prefix + "attention.layer_norm_epsilon", NORM_EPSILON);
         }
         if (architecture == Architecture.STABLELM) {
             keys.flag(prefix + "use_parallel_residual", false);
         }
-        if (has(Trait.LOGIT_SCALE)) {
+        if (has(ArchitectureTrait.LOGIT_SCALE)) {
             keys.f32(prefix + "logit_scale", SCALE);
         }
-        if (has(Trait.SCALED)) {
+        if (has(ArchitectureTrait.SCALED)) {
             keys.f32(prefix + "embedding_scale", 1 / SCALE)
                     .f32(prefix + "residual_scale", SCALE)
                     .f32(prefix + "attention.scale", SCALE);
@@ -109,7 +109,7 @@ final class RandomArchitecture {
         if (architecture == Architecture.LLAMA4) {
             keys.u32(prefix + "interleave_moe_layer_step", MOE_STEP);
         }
-        if (has(Trait.WINDOW)) {
+        if (has(ArchitectureTrait.WINDOW)) {
             int window = Math.max(SMALLEST_WINDOW, model.context() / 32);
             keys.u32(prefix + "attention.sliding_window", window);
         }
@@ -117,13 +117,13 @@ final class RandomArchitecture {
             keys.u32(prefix + "expert_count", model.experts())
                     .u32(prefix + "expert_used_count", model.expertsUsed());
         }
-        if (has(Trait.EXPERTS_ONLY)) {
+        if (has(ArchitectureTrait.EXPERTS_ONLY)) {
             keys.u32(prefix + "expert_feed_forward_length", expertFeedForward());
         }
-        if (has(Trait.SHARED_EXPERT)) {
+        if (has(ArchitectureTrait.SHARED_EXPERT)) {
             keys.u32(prefix + "expert_shared_feed_forward_length", sharedFeedForward());
         }
-        if (has(Trait.CORRECTED_CHOICE)) {
+        if (has(ArchitectureTrait.CORRECTED_CHOICE)) {
             keys.u32(prefix + "expert_gating_func", SIGMOID);
         }
         rareKeys(keys, prefix);
@@ -132,31 +132,31 @@ final class RandomArchitecture {
     }
 
     private void rareKeys(MetadataBuilder keys, String prefix) {
-        if (has(Trait.DENSE_LEAD)) {
+        if (has(ArchitectureTrait.DENSE_LEAD)) {
             keys.u32(prefix + "leading_dense_block_count", DENSE_LEAD)
                     .u32(prefix + "expert_shared_count", 1)
                     .f32(prefix + "expert_weights_scale", 1)
                     .u32(prefix + "interleave_moe_layer_step", 1);
         }
-        if (has(Trait.PREDICTING)) {
+        if (has(ArchitectureTrait.PREDICTING)) {
             keys.u32(prefix + "nextn_predict_layers", 1);
         }
-        if (has(Trait.PICTURES) || has(Trait.DELTA_NET)) {
+        if (has(ArchitectureTrait.PICTURES) || has(ArchitectureTrait.DELTA_NET)) {
             List<MetadataValue> pairs = new ArrayList<>();
             for (int share : new int[] {6, 5, 5, 0}) {
                 long count = (long) share * model.headLength() / 32;
-                pairs.add(new MetadataValue.Whole(ValueType.U32, count));
+                pairs.add(new MetadataValue.IntValue(ValueType.U32, count));
             }
             keys.sequence(prefix + "rope.dimension_sections", ValueType.U32, pairs);
         }
-        if (has(Trait.PICTURES)) {
+        if (has(ArchitectureTrait.PICTURES)) {
             keys.u32(prefix + "n_deepstack_layers", 3);
         }
         states.keys(keys, prefix);
-        if (has(Trait.LONG_ROPE)) {
+        if (has(ArchitectureTrait.LONG_ROPE)) {
             keys.u32(prefix + "rope.scaling.original_context_length", SMALLEST_WINDOW);
         }
-        if (has(Trait.LATENT)) {
+        if (has(ArchitectureTrait.LATENT)) {
             keys.u32(prefix + "attention.head_count_kv", 1)
                     .u32(prefix + "attention.q_lora_rank", latent())
                     .u32(prefix + "attention.kv_lora_rank", latent())
@@ -165,14 +165,14 @@ final class RandomArchitecture {
                     .u32(prefix + "attention.key_length_mla", 2L * model.headLength())
                     .u32(prefix + "attention.value_length_mla", model.headLength());
         }
-        if (has(Trait.FOUR_STATES)) {
+        if (has(ArchitectureTrait.FOUR_STATES)) {
             keys.u32(prefix + "embedding_length_per_layer_input", beside());
         }
-        if (has(Trait.HALF_HEADS)) {
+        if (has(ArchitectureTrait.HALF_HEADS)) {
             int length = 2 * model.headLength();
             List<MetadataValue> windows = new ArrayList<>();
             for (int block = 0; block < model.blocks(); block++) {
-                windows.add(new MetadataValue.Flag(headLength(block) < length));
+                windows.add(new MetadataValue.BoolValue(headLength(block) < length));
             }
             keys.sequence(prefix + "attention.sliding_window_pattern", ValueType.BOOL, windows)
                     .u32(prefix + "embedding_length_per_layer_input", beside())
@@ -191,7 +191,7 @@ final class RandomArchitecture {
         matrix("token_embd.weight", model.tied() ? row : 1, model.width(), model.vocabulary());
         for (int block = 0; block < allBlocks(); block++) {
             String prefix = "blk." + block + ".";
-            if (has(Trait.LATENT)) {
+            if (has(ArchitectureTrait.LATENT)) {
                 latentAttention(prefix);
             } else if (states.feedsForwardOnly(block)) {
                 norm(prefix + "attn_norm", model.width());
@@ -202,8 +202,8 @@ final class RandomArchitecture {
             }
             boolean dense =
                     (architecture == Architecture.LLAMA4 && block % MOE_STEP == 0)
-                            || (has(Trait.DENSE_LEAD) && block < DENSE_LEAD);
-            if (has(Trait.SINGLE) && !states.feedsForwardOnly(block)) {
+                            || (has(ArchitectureTrait.DENSE_LEAD) && block < DENSE_LEAD);
+            if (has(ArchitectureTrait.SINGLE) && !states.feedsForwardOnly(block)) {
                 continue;
             }
             if (model.experts() > 0 && !dense) {
@@ -216,7 +216,7 @@ final class RandomArchitecture {
                 matrix(prefix + "proj.weight", beside(), model.width());
                 norm(prefix + "post_norm", model.width());
             }
-            if (has(Trait.FOUR_STATES)) {
+            if (has(ArchitectureTrait.FOUR_STATES)) {
                 fourStates(prefix);
             }
             if (block >= model.blocks()) {
@@ -226,7 +226,9 @@ final class RandomArchitecture {
             }
         }
         factors();
-        norm(has(Trait.SHORT_CONVOLUTION) ? "token_embd_norm" : "output_norm", model.width());
+        norm(
+                has(ArchitectureTrait.SHORT_CONVOLUTION) ? "token_embd_norm" : "output_norm",
+                model.width());
         if (!model.tied()) {
             matrix("output.weight", OUTPUT_DEVIATION * row, model.width(), model.vocabulary());
         }
@@ -234,15 +236,15 @@ final class RandomArchitecture {
 
     /** What belongs to positions, and to no block. */
     private void factors() {
-        if (has(Trait.POSITIONS)) {
+        if (has(ArchitectureTrait.POSITIONS)) {
             matrix("position_embd.weight", 1f, model.width(), model.context());
         }
-        if (has(Trait.LONG_ROPE)) {
+        if (has(ArchitectureTrait.LONG_ROPE)) {
             long pairs = model.headLength() / 2;
             plain("rope_factors_short.weight", 1, NORM_DEVIATION, List.of(pairs));
             plain("rope_factors_long.weight", 2, NORM_DEVIATION, List.of(pairs));
         }
-        if (has(Trait.HALF_HEADS)) {
+        if (has(ArchitectureTrait.HALF_HEADS)) {
             plain("rope_freqs.weight", 1, NORM_DEVIATION, List.of((long) model.headLength()));
         }
         if (beside() > 0) {
@@ -251,7 +253,7 @@ final class RandomArchitecture {
             matrix("per_layer_model_proj.weight", model.width(), all);
             norm("per_layer_proj_norm", beside());
         }
-        if (has(Trait.FOUR_STATES)) {
+        if (has(ArchitectureTrait.FOUR_STATES)) {
             matrix("altup_proj.weight", model.width(), model.width(), STATES - 1);
             matrix("altup_unembd_proj.weight", model.width(), model.width(), STATES - 1);
         }
@@ -271,18 +273,18 @@ final class RandomArchitecture {
     }
 
     private int allBlocks() {
-        return model.blocks() + (has(Trait.PREDICTING) ? 1 : 0);
+        return model.blocks() + (has(ArchitectureTrait.PREDICTING) ? 1 : 0);
     }
 
     private int headLength(int block) {
         int turn = smallGemma() ? SMALL_TURN : TURN;
-        boolean twice = has(Trait.HALF_HEADS) && block % turn == turn - 1;
+        boolean twice = has(ArchitectureTrait.HALF_HEADS) && block % turn == turn - 1;
         return twice ? 2 * model.headLength() : model.headLength();
     }
 
     /** Floats that each token brings along for each block. */
     private int beside() {
-        return has(Trait.FOUR_STATES) ? BESIDE_GEMMA3N : smallGemma() ? BESIDE : 0;
+        return has(ArchitectureTrait.FOUR_STATES) ? BESIDE_GEMMA3N : smallGemma() ? BESIDE : 0;
     }
 
     private boolean smallGemma() {
@@ -315,35 +317,35 @@ final class RandomArchitecture {
     private void attention(String prefix, int headLength) {
         int queries = model.heads() * headLength;
         int keys = model.kvHeads() * headLength;
-        if (!has(Trait.NO_ATTENTION_NORM)) {
+        if (!has(ArchitectureTrait.NO_ATTENTION_NORM)) {
             norm(prefix + "attn_norm", model.width());
         }
-        if (has(Trait.FUSED_ATTENTION)) {
+        if (has(ArchitectureTrait.FUSED_ATTENTION)) {
             projection(prefix + "attn_qkv", queries + 2 * keys);
         } else {
-            int gate = has(Trait.DELTA_NET) ? queries : 0;
+            int gate = has(ArchitectureTrait.DELTA_NET) ? queries : 0;
             projection(prefix + "attn_q", queries + gate);
             projection(prefix + "attn_k", keys);
             projection(prefix + "attn_v", keys);
         }
         headNorms(prefix, headLength, queries, keys);
         matrix(prefix + "attn_output.weight", queries, model.width());
-        if (has(Trait.OUTPUT_BIAS)) {
+        if (has(ArchitectureTrait.OUTPUT_BIAS)) {
             bias(prefix + "attn_output.bias", model.width());
         }
-        if (has(Trait.SINKS)) {
+        if (has(ArchitectureTrait.SINKS)) {
             plain(prefix + "attn_sinks.weight", 0, 1, List.of((long) model.heads()));
         }
-        if (has(Trait.POST_NORMS)) {
+        if (has(ArchitectureTrait.POST_NORMS)) {
             norm(prefix + "post_attention_norm", model.width());
         }
     }
 
     private void headNorms(String prefix, int headLength, int queries, int keys) {
-        if (has(Trait.HEAD_NORMS)) {
+        if (has(ArchitectureTrait.HEAD_NORMS)) {
             norm(prefix + "attn_q_norm", headLength);
             norm(prefix + "attn_k_norm", headLength);
-        } else if (has(Trait.WHOLE_NORMS)) {
+        } else if (has(ArchitectureTrait.WHOLE_NORMS)) {
             norm(prefix + "attn_q_norm", queries);
             norm(prefix + "attn_k_norm", keys);
         }
@@ -351,7 +353,7 @@ final class RandomArchitecture {
 
     private void projection(String name, int rows) {
         matrix(name + ".weight", model.width(), rows);
-        if (has(Trait.PROJECTION_BIAS)) {
+        if (has(ArchitectureTrait.PROJECTION_BIAS)) {
             bias(name + ".bias", rows);
         }
     }
@@ -359,17 +361,17 @@ final class RandomArchitecture {
     private void feedForward(String prefix) {
         int inner = model.feedForward();
         feedForwardNorm(prefix);
-        if (!has(Trait.UNGATED)) {
+        if (!has(ArchitectureTrait.UNGATED)) {
             matrix(prefix + "ffn_gate.weight", model.width(), inner);
         }
-        long ups = has(Trait.FUSED_GATE) ? 2L * inner : inner;
+        long ups = has(ArchitectureTrait.FUSED_GATE) ? 2L * inner : inner;
         matrix(prefix + "ffn_up.weight", model.width(), ups);
         matrix(prefix + "ffn_down.weight", inner, model.width());
-        if (has(Trait.FEED_FORWARD_BIAS)) {
+        if (has(ArchitectureTrait.FEED_FORWARD_BIAS)) {
             bias(prefix + "ffn_up.bias", inner);
             bias(prefix + "ffn_down.bias", model.width());
         }
-        if (has(Trait.POST_NORMS)) {
+        if (has(ArchitectureTrait.POST_NORMS)) {
             norm(prefix + "post_ffw_norm", model.width());
         }
     }
@@ -381,25 +383,25 @@ final class RandomArchitecture {
         float row = keepingSize(width);
         feedForwardNorm(prefix);
         plain(prefix + "ffn_gate_inp.weight", 0, row, List.of(width, count));
-        if (!has(Trait.UNGATED)) {
+        if (!has(ArchitectureTrait.UNGATED)) {
             matrix(prefix + "ffn_gate_exps.weight", width, inner, count);
         }
         matrix(prefix + "ffn_up_exps.weight", width, inner, count);
         matrix(prefix + "ffn_down_exps.weight", inner, width, count);
-        if (has(Trait.CORRECTED_CHOICE)) {
+        if (has(ArchitectureTrait.CORRECTED_CHOICE)) {
             plain(prefix + "exp_probs_b.bias", 0, BIAS_DEVIATION, List.of(count));
         }
-        if (has(Trait.EXPERT_BIAS)) {
+        if (has(ArchitectureTrait.EXPERT_BIAS)) {
             bias(prefix + "ffn_gate_inp.bias", count);
             plain(prefix + "ffn_gate_exps.bias", 0, BIAS_DEVIATION, List.of(inner, count));
             plain(prefix + "ffn_up_exps.bias", 0, BIAS_DEVIATION, List.of(inner, count));
             plain(prefix + "ffn_down_exps.bias", 0, BIAS_DEVIATION, List.of(width, count));
         }
-        if (has(Trait.GATED_SHARED_EXPERT)) {
+        if (has(ArchitectureTrait.GATED_SHARED_EXPERT)) {
             plain(prefix + "ffn_gate_inp_shexp.weight", 0, row, List.of(width));
         }
-        if (has(Trait.SHARED_EXPERT)) {
-            if (!has(Trait.UNGATED)) {
+        if (has(ArchitectureTrait.SHARED_EXPERT)) {
+            if (!has(ArchitectureTrait.UNGATED)) {
                 matrix(prefix + "ffn_gate_shexp.weight", width, sharedFeedForward());
             }
             matrix(prefix + "ffn_up_shexp.weight", width, sharedFeedForward());
@@ -408,29 +410,29 @@ final class RandomArchitecture {
     }
 
     private void feedForwardNorm(String prefix) {
-        if (has(Trait.NORM_BETWEEN)) {
+        if (has(ArchitectureTrait.NORM_BETWEEN)) {
             norm(prefix + "post_attention_norm", model.width());
-        } else if (!has(Trait.NO_FEED_FORWARD_NORM)) {
+        } else if (!has(ArchitectureTrait.NO_FEED_FORWARD_NORM)) {
             norm(prefix + "ffn_norm", model.width());
         }
     }
 
-    private boolean has(Trait trait) {
+    private boolean has(ArchitectureTrait trait) {
         return traits.contains(trait);
     }
 
     private int expertFeedForward() {
-        return has(Trait.EXPERT_LENGTH) ? model.feedForward() / 2 : model.feedForward();
+        return has(ArchitectureTrait.EXPERT_LENGTH) ? model.feedForward() / 2 : model.feedForward();
     }
 
     private int sharedFeedForward() {
-        boolean alike = architecture == Architecture.LLAMA4 || has(Trait.DENSE_LEAD);
+        boolean alike = architecture == Architecture.LLAMA4 || has(ArchitectureTrait.DENSE_LEAD);
         return alike ? expertFeedForward() : model.feedForward();
     }
 
     void norm(String name, long length) {
         plain(name + ".weight", 1, NORM_DEVIATION, List.of(length));
-        if (has(Trait.BIASED_NORMS)) {
+        if (has(ArchitectureTrait.BIASED_NORMS)) {
             bias(name + ".bias", length);
         }
     }

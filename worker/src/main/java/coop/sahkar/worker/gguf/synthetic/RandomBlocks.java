@@ -31,14 +31,14 @@ final class RandomBlocks {
     }
 
     /** Fills {@code bytes}, whose length is a multiple of the block's. */
-    void fill(byte[] bytes, Noise noise) {
+    void fill(byte[] bytes, SplitMix64 noise) {
         ByteBuffer out = ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN);
         while (out.hasRemaining()) {
             block(out, noise);
         }
     }
 
-    private void block(ByteBuffer out, Noise noise) {
+    private void block(ByteBuffer out, SplitMix64 noise) {
         switch (type) {
             case F32 -> out.putFloat(number(noise));
             case F16 -> out.putShort(Float.floatToFloat16(number(noise)));
@@ -79,7 +79,7 @@ final class RandomBlocks {
         }
     }
 
-    private float number(Noise noise) {
+    private float number(SplitMix64 noise) {
         return mean + deviation * noise.normal();
     }
 
@@ -87,14 +87,14 @@ final class RandomBlocks {
      * A scale by which quants of that deviation get the tensor's, give or take an eighth. Its sign
      * is random: quants reach one further below zero than above, and would all lean to one side.
      */
-    private short scale(Noise noise, float quantDeviation) {
+    private short scale(SplitMix64 noise, float quantDeviation) {
         long random = noise.next();
         float vary = 0.875f + (random >>> 56) / 1024f;
         float scale = deviation / quantDeviation * vary;
         return Float.floatToFloat16((random & 1) == 0 ? scale : -scale);
     }
 
-    private static void quants(ByteBuffer out, Noise noise, int count) {
+    private static void quants(ByteBuffer out, SplitMix64 noise, int count) {
         for (int i = 0; i < count; i += Long.BYTES) {
             out.putLong(noise.next());
         }
@@ -103,7 +103,7 @@ final class RandomBlocks {
     /**
      * Subscale times (quant - 7.5): each subscale is its own minimum, the minima 7.5 times as big.
      */
-    private void q4k(ByteBuffer out, Noise noise) {
+    private void q4k(ByteBuffer out, SplitMix64 noise) {
         float scale = deviation / (DEVIATION_4_BITS * MEAN_SUBSCALE);
         out.putShort(Float.floatToFloat16(scale));
         out.putShort(Float.floatToFloat16(scale * MIDDLE_4_BITS));
@@ -124,7 +124,7 @@ final class RandomBlocks {
         quants(out, noise, 128);
     }
 
-    private void q6k(ByteBuffer out, Noise noise) {
+    private void q6k(ByteBuffer out, SplitMix64 noise) {
         quants(out, noise, 192);
         for (int i = 0; i < Q6_SUBSCALES; i += Long.BYTES) {
             long random = noise.next();

@@ -3,7 +3,7 @@ package coop.sahkar.worker.gguf.synthetic;
 import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufLayout;
 import coop.sahkar.worker.gguf.GgufWriter;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -128,13 +128,13 @@ public record RandomModel(
      * A model of a few megabytes with every feature of its architecture; exact comparisons use it.
      */
     public static RandomModel small(Architecture architecture, TensorType type, long seed) {
-        Set<Trait> traits = Trait.of(architecture);
-        boolean moe = traits.contains(Trait.EXPERTS_ONLY);
+        Set<ArchitectureTrait> traits = ArchitectureTrait.of(architecture);
+        boolean moe = traits.contains(ArchitectureTrait.EXPERTS_ONLY);
         int blocks = Math.max(6, 2 * architecture.grain());
         boolean grouped = architecture != Architecture.OLMO2;
         return new RandomModel(
                 architecture,
-                RandomStates.in(traits) ? 3 * RandomStates.TURN : blocks,
+                RandomRecurrentBlocks.in(traits) ? 3 * RandomRecurrentBlocks.TURN : blocks,
                 TEST_WIDTH,
                 TEST_HEADS,
                 grouped ? 2 : TEST_HEADS,
@@ -145,7 +145,8 @@ public record RandomModel(
                 moe ? TEST_EXPERTS : 0,
                 moe ? 2 : 0,
                 type,
-                architecture == Architecture.GEMMA3 || traits.contains(Trait.ALWAYS_TIED),
+                architecture == Architecture.GEMMA3
+                        || traits.contains(ArchitectureTrait.ALWAYS_TIED),
                 seed);
     }
 
@@ -166,7 +167,7 @@ public record RandomModel(
     }
 
     /** Writes the model, through one small buffer. */
-    public void write(Path target, Progress progress) throws IOException {
+    public void write(Path target, ProgressListener progress) throws IOException {
         List<RandomTensor> tensors = RandomArchitecture.tensors(this);
         GgufLayout layout =
                 GgufLayout.of(

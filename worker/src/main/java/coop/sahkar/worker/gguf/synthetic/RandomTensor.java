@@ -15,7 +15,7 @@ record RandomTensor(String name, TensorType type, List<Long> shape, float mean, 
         shape = List.copyOf(shape);
     }
 
-    GgufLayout.Slot slot() {
-        return new GgufLayout.Slot(name, type, shape);
+    GgufLayout.TensorSpec slot() {
+        return new GgufLayout.TensorSpec(name, type, shape);
     }
 }

@@ -38,9 +38,10 @@ final class RandomVocabulary {
         List<MetadataValue> scores = new ArrayList<>();
         List<MetadataValue> kinds = new ArrayList<>();
         for (int id = 0; id < size; id++) {
-            texts.add(new MetadataValue.Text(tokens.get(id)));
-            scores.add(new MetadataValue.Real(ValueType.F32, id < SPECIALS + BYTES ? 0 : -id));
-            kinds.add(new MetadataValue.Whole(ValueType.I32, kind(id)));
+            texts.add(new MetadataValue.StringValue(tokens.get(id)));
+            scores.add(
+                    new MetadataValue.FloatValue(ValueType.F32, id < SPECIALS + BYTES ? 0 : -id));
+            kinds.add(new MetadataValue.IntValue(ValueType.I32, kind(id)));
         }
         metadata.text("tokenizer.ggml.model", "llama")
                 .text("tokenizer.ggml.pre", "default")

@@ -32,7 +32,7 @@ final class RandomWeights implements GgufWriter.TensorData {
         while (destination.hasRemaining()) {
             long number = at / cellBytes;
             long cellSeed = seed + (index + 1) * TENSOR_STRIDE + number * CELL_STRIDE;
-            blocks.fill(cell, new Noise(cellSeed));
+            blocks.fill(cell, new SplitMix64(cellSeed));
             int start = (int) (at % cellBytes);
             int part = Math.min(destination.remaining(), cellBytes - start);
             destination.put(cell, start, part);

@@ -7,7 +7,7 @@ import coop.sahkar.worker.gguf.Architecture;
 import coop.sahkar.worker.gguf.GgufFile;
 import coop.sahkar.worker.gguf.GgufTensor;
 import coop.sahkar.worker.gguf.MetadataValue;
-import coop.sahkar.worker.gguf.Progress;
+import coop.sahkar.worker.gguf.ProgressListener;
 import coop.sahkar.worker.gguf.TensorType;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -27,7 +27,7 @@ class RandomModelTest {
 
     private Path write(RandomModel model, String name) throws IOException {
         Path path = folder.resolve(name);
-        model.write(path, Progress.NONE);
+        model.write(path, ProgressListener.NONE);
         return path;
     }
 
@@ -76,10 +76,10 @@ class RandomModelTest {
             assertThat(distinct).hasSize(20_000);
             assertThat(distinct)
                     .contains(
-                            new MetadataValue.Text("<0x0A>"),
-                            new MetadataValue.Text("<0xFF>"),
-                            new MetadataValue.Text("a"),
-                            new MetadataValue.Text("~"));
+                            new MetadataValue.StringValue("<0x0A>"),
+                            new MetadataValue.StringValue("<0xFF>"),
+                            new MetadataValue.StringValue("a"),
+                            new MetadataValue.StringValue("~"));
         }
     }
 

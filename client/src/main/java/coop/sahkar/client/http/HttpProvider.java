@@ -1,0 +1,199 @@
+package coop.sahkar.client.http;
+
+import coop.sahkar.client.InferenceException;
+import coop.sahkar.client.json.Json;
+import coop.sahkar.client.provider.Answer;
+import coop.sahkar.client.provider.AnswerThreads;
+import coop.sahkar.client.provider.Call;
+import coop.sahkar.client.provider.Failure;
+import coop.sahkar.client.provider.FailureKind;
+import coop.sahkar.client.provider.Profile;
+import coop.sahkar.client.provider.Provider;
+import coop.sahkar.proto.time.Time;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+
+/**
+ * A service over HTTP that speaks one dialect. Redirects are not followed: a key goes nowhere else.
+ */
+final class HttpProvider implements Provider {
+    private static final Duration LIST_TIMEOUT = Duration.ofSeconds(15);
+
+    private final Profile profile;
+    private final URI base;
+    private final Dialect dialect;
+    private final Time time;
+    private final HttpClient client;
+    private final Set<StreamingExchange> running = ConcurrentHashMap.newKeySet();
+
+    HttpProvider(Profile profile, URI base, Dialect dialect, Time time) {
+        this.profile = profile;
+        this.base = base;
+        this.dialect = dialect;
+        this.time = time;
+        this.client =
+                HttpClient.newBuilder()
+                        .connectTimeout(profile.patience().stretched(time).connect())
+                        .followRedirects(HttpClient.Redirect.NEVER)
+                        .build();
+    }
+
+    /** Checks a base URL and gives it the slash at its end that relative paths need. */
+    static URI base(String url) {
+        String trimmed = url.strip().replaceAll("/+$", "");
+        try {
+            URI uri = URI.create(trimmed + "/");
+            boolean web = "https".equals(uri.getScheme()) || "http".equals(uri.getScheme());
+            if (web && uri.getHost() != null && uri.getQuery() == null) {
+                return uri;
+            }
+        } catch (IllegalArgumentException e) {
+            throw new IllegalArgumentException(notAUrl(url), e);
+        }
+        throw new IllegalArgumentException(notAUrl(url));
+    }
+
+    private static String notAUrl(String url) {
+        return "\"%s\" is not a base URL; write, for example, https://api.example.org/v1"
+                .formatted(url);
+    }
+
+    @Override
+    public Profile profile() {
+        return profile;
+    }
+
+    @Override
+    public Answer ask(Call call) {
+        HttpRequest request =
+                request(dialect.path(call))
+                        .header("content-type", "application/json")
+                        .header("accept", "text/event-stream, application/json")
+                        .POST(
+                                HttpRequest.BodyPublishers.ofString(
+                                        dialect.body(call), StandardCharsets.UTF_8))
+                        .build();
+        String name = profile.name();
+        StreamingExchange answer =
+                new StreamingExchange(
+                        client, request, name, dialect.reading(name), time, running::remove);
+        running.add(answer);
+        return answer.start();
+    }
+
+    private HttpRequest.Builder request(String path) {
+        // Over plain http the JDK would ask for an upgrade that some servers stumble over.
+        HttpClient.Version version =
+                "https".equals(base.getScheme())
+                        ? HttpClient.Version.HTTP_2
+                        : HttpClient.Version.HTTP_1_1;
+        HttpRequest.Builder request = HttpRequest.newBuilder(base.resolve(path)).version(version);
+        dialect.headers().forEach(request::header);
+        return request;
+    }
+
+    @Override
+    public List<String> modelNames() {
+        FutureTask<List<String>> listing = new FutureTask<>(this::list);
+        long timeoutMillis = time.stretch(LIST_TIMEOUT.toMillis());
+        Future<?> timeout =
+                time.timer()
+                        .schedule(() -> listing.cancel(true), timeoutMillis, TimeUnit.MILLISECONDS);
+        AnswerThreads.thread("sahkar-models", listing).start();
+        try {
+            return listing.get();
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof InferenceException known
+                    ? known
+                    : InferenceException.of(
+                            Failure.of(
+                                    FailureKind.BROKEN, profile.name() + ": " + e.getCause(), e));
+        } catch (CancellationException e) {
+            throw InferenceException.of(
+                    Failure.of(
+                            FailureKind.TIMEOUT,
+                            "%s did not list its models in time.".formatted(profile.name())));
+        } catch (InterruptedException e) {
+            listing.cancel(true);
+            Thread.currentThread().interrupt();
+            throw InferenceException.of(
+                    Failure.of(FailureKind.CANCELLED, "The asking thread was interrupted."));
+        } finally {
+            timeout.cancel(false);
+        }
+    }
+
+    private List<String> list() throws InterruptedException {
+        String name = profile.name();
+        try {
+            HttpResponse<InputStream> response =
+                    client.send(
+                            request("models").GET().build(),
+                            HttpResponse.BodyHandlers.ofInputStream());
+            try (InputStream body = response.body()) {
+                if (response.statusCode() != 200) {
+                    String said =
+                            new String(
+                                    body.readNBytes(ResponseLimits.MAX_ERROR_BYTES),
+                                    StandardCharsets.UTF_8);
+                    throw InferenceException.of(
+                            ErrorResponses.of(
+                                    name,
+                                    response.statusCode(),
+                                    response.headers()::firstValue,
+                                    said,
+                                    time.now()));
+                }
+                return names(StreamingExchange.whole(body));
+            }
+        } catch (MalformedResponseException e) {
+            throw InferenceException.of(
+                    Failure.of(FailureKind.BROKEN, "%s %s.".formatted(name, e.getMessage()), e));
+        } catch (IOException e) {
+            throw InferenceException.of(
+                    Failure.of(
+                            FailureKind.NETWORK,
+                            "The connection to %s failed (%s); check the address and the network."
+                                    .formatted(name, e),
+                            e));
+        }
+    }
+
+    private static List<String> names(Json body) throws MalformedResponseException {
+        // Most wrap the list in an object; Together sends it bare.
+        Json list = body.get("data").isPresent() ? body.get("data") : body;
+        List<String> names =
+                list.elements().stream()
+                        .map(m -> m.get("id").text())
+                        .filter(n -> !n.isEmpty())
+                        .toList();
+        if (names.isEmpty() && !(list.value() instanceof List)) {
+            throw new MalformedResponseException("sent JSON that is no list of models");
+        }
+        return names;
+    }
+
+    @Override
+    public void close() {
+        running.forEach(StreamingExchange::cancel);
+        try {
+            HttpClient.class.getMethod("shutdownNow").invoke(client);
+        } catch (ReflectiveOperationException olderJava) {
+            // Before Java 21 idle connections end by themselves once nobody holds the client.
+        }
+    }
+}

@@ -1,0 +1,73 @@
+package coop.sahkar.coordinator.gateway;
+
+import com.linecorp.armeria.common.AggregatedHttpResponse;
+import com.linecorp.armeria.common.ContentTooLargeException;
+import com.linecorp.armeria.common.HttpResponse;
+import com.linecorp.armeria.common.HttpStatus;
+import com.linecorp.armeria.common.RequestHeaders;
+import com.linecorp.armeria.server.HttpResponseException;
+import com.linecorp.armeria.server.HttpStatusException;
+import com.linecorp.armeria.server.RequestTimeoutException;
+import com.linecorp.armeria.server.ServerErrorHandler;
+import com.linecorp.armeria.server.ServiceConfig;
+import com.linecorp.armeria.server.ServiceRequestContext;
+import java.util.concurrent.CompletionException;
+import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** What the HTTP server refuses or fails by itself, in the shape of the path's API. */
+final class HttpErrorHandler implements ServerErrorHandler {
+    /** Said of a path that does not exist. */
+    static final String NOTHING_HERE = "There is nothing at this path; GET / lists what there is.";
+
+    private static final Logger LOG = LoggerFactory.getLogger(HttpErrorHandler.class);
+
+    @Override
+    public @Nullable HttpResponse onServiceException(
+            ServiceRequestContext context, Throwable thrown) {
+        Throwable cause =
+                thrown instanceof CompletionException && thrown.getCause() != null
+                        ? thrown.getCause()
+                        : thrown;
+        if (cause instanceof HttpStatusException || cause instanceof HttpResponseException) {
+            return null;
+        }
+        if (cause instanceof ContentTooLargeException) {
+            return page(HttpStatus.REQUEST_ENTITY_TOO_LARGE, context.path());
+        }
+        if (cause instanceof RequestTimeoutException) {
+            return page(HttpStatus.REQUEST_TIMEOUT, context.path());
+        }
+        LOG.error("request {} to {} broke", RequestIds.of(context), context.path(), cause);
+        return page(HttpStatus.INTERNAL_SERVER_ERROR, context.path());
+    }
+
+    @Override
+    public AggregatedHttpResponse renderStatus(
+            @Nullable ServiceRequestContext context,
+            ServiceConfig config,
+            @Nullable RequestHeaders headers,
+            HttpStatus status,
+            @Nullable String description,
+            @Nullable Throwable cause) {
+        return page(status, headers == null ? "/" : headers.path()).aggregate().join();
+    }
+
+    /** What is said of a request that is refused for reasons of HTTP alone. */
+    static HttpResponse page(HttpStatus status, String path) {
+        return ApiDialect.of(path).plain(status.code(), sentence(status), null);
+    }
+
+    private static String sentence(HttpStatus status) {
+        return switch (status.code()) {
+            case 404 -> NOTHING_HERE;
+            case 408 -> "The request took too long to arrive; send it again.";
+            case 413 ->
+                    "The request is too large: at most %d bytes are taken."
+                            .formatted(GatewayLimits.MAX_REQUEST_BYTES);
+            case 500 -> "The gateway failed; its log says more. Try again.";
+            default -> "The request was refused: " + status.reasonPhrase() + ".";
+        };
+    }
+}

@@ -1,0 +1,57 @@
+package coop.sahkar.coordinator.gateway;
+
+import coop.sahkar.coordinator.accounts.AccountService;
+import coop.sahkar.governance.vote.Proposal;
+import coop.sahkar.governance.vote.Proposal.Result;
+import coop.sahkar.proto.v1.PolicySetting;
+import coop.sahkar.proto.v1.ProposalMessage;
+import java.util.Locale;
+
+/** Proposals as everybody sees them: how many are for them, not who. */
+final class ProposalMessages {
+    private static final String OPEN = "open";
+
+    private ProposalMessages() {}
+
+    static ProposalMessage message(AccountService desk, Proposal proposal) {
+        ProposalMessage.Builder message =
+                ProposalMessage.newBuilder()
+                        .setId(proposal.id())
+                        .setAuthor(desk.nameOf(proposal.author()))
+                        .setWhy(proposal.why())
+                        .setOpenedAtMillis(proposal.openedAtMillis());
+        proposal.changes()
+                .forEach(change ->
+                        message.addChanges(
+                                PolicySetting.newBuilder()
+                                        .setName(change.name())
+                                        .setValue(change.value())));
+        proposal.result()
+                .ifPresentOrElse(
+                        result -> decided(message, proposal, result),
+                        () -> open(message, desk, proposal));
+        return message.build();
+    }
+
+    private static void decided(ProposalMessage.Builder message, Proposal proposal, Result result) {
+        message.setClosesAtMillis(result.atMillis())
+                .setOutcome(result.outcome().name().toLowerCase(Locale.ROOT))
+                .setYes(result.yes())
+                .setNo(result.no())
+                .setMembers(result.members())
+                .setVotesNeeded(proposal.votesNeeded(result.members()))
+                .setLogIndex(result.logIndex());
+    }
+
+    private static void open(
+            ProposalMessage.Builder message, AccountService desk, Proposal proposal) {
+        int members = desk.assembly().voters(proposal).size();
+        int yes = (int) proposal.votes().values().stream().filter(vote -> vote).count();
+        message.setClosesAtMillis(proposal.closesAtMillis())
+                .setOutcome(OPEN)
+                .setYes(yes)
+                .setNo(proposal.votes().size() - yes)
+                .setMembers(members)
+                .setVotesNeeded(proposal.votesNeeded(members));
+    }
+}

@@ -1,0 +1,191 @@
+package coop.sahkar.coordinator.control;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.liveness.HeldShard;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.state.Command;
+import coop.sahkar.coordinator.state.Command.AdoptPlacement;
+import coop.sahkar.coordinator.state.Command.PublishModel;
+import coop.sahkar.coordinator.state.Command.RegisterWorker;
+import coop.sahkar.coordinator.state.Command.SetDraftModel;
+import coop.sahkar.coordinator.state.CommandId;
+import coop.sahkar.coordinator.state.LoggedCommand;
+import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.coordinator.state.Outcome;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.Transition;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.AssignedShard;
+import coop.sahkar.proto.v1.Assignment;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.proto.v1.WorkerReport;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+
+class AssignmentBuilderTest {
+    private static final ModelManifest LARGE = Fixtures.model("large", 6);
+    private static final ModelManifest SMALL = Fixtures.model("small", 2);
+    private static final Span HEAD = new Span(0, 3);
+    private static final Span TAIL = new Span(3, 6);
+
+    private PoolState state = PoolState.EMPTY;
+    private final SortedMap<String, WorkerPresence> presence = new TreeMap<>();
+
+    @Test
+    void oneThatLeavesIsNotKeptForAModelThatIsBrokenWithoutIt() {
+        Assignment all =
+                Assignment.newBuilder()
+                        .setGeneration(7)
+                        .addShards(AssignedShard.newBuilder().setModelId("whole"))
+                        .addShards(AssignedShard.newBuilder().setModelId("broken"))
+                        .build();
+        Assignment told = AssignmentBuilder.ofLeaver(all, "whole"::equals);
+        assertThat(told.getGeneration()).isEqualTo(7);
+        assertThat(told.getShardsList())
+                .extracting(AssignedShard::getModelId)
+                .containsExactly("whole");
+    }
+
+    @Test
+    void aHeadGetsTheDraftModelAndWhereItIsToBeHad() {
+        place();
+        assertThat(assigned("head").hasDraft()).isFalse();
+        apply(new SetDraftModel(LARGE.id(), SMALL.id()));
+        here("head", Reach.DIRECT, serving(LARGE, HEAD));
+        here("near", Reach.DIRECT, serving(SMALL, new Span(0, 1)));
+        here("far", Reach.RELAYED, serving(SMALL, new Span(1, 2)));
+        here("tail", Reach.DIRECT, serving(LARGE, TAIL));
+
+        assertThat(assigned("head").getSourcesList()).containsExactly("http://h/large");
+        assertThat(assigned("head").getDraft().getModelId()).isEqualTo(SMALL.id());
+        assertThat(assigned("head").getDraft().getSourcesList())
+                .containsExactly("http://h/small", "sahkar://near.test:4000", "sahkar://relay/far");
+        assertThat(assigned("tail").hasDraft()).isFalse();
+        assertThat(assignments().namesRelayed("head", "far")).isTrue();
+        assertThat(assignments().namesRelayed("tail", "far")).isFalse();
+
+        apply(new SetDraftModel(LARGE.id(), ""));
+        assertThat(assigned("head").hasDraft()).isFalse();
+    }
+
+    @Test
+    void whereTheDraftModelGuessesChangesElsewhereAreNoNews() {
+        place();
+        apply(new SetDraftModel(LARGE.id(), SMALL.id()));
+        here("near", Reach.DIRECT, serving(SMALL, new Span(0, 2)));
+        here("head", Reach.DIRECT, serving(LARGE, HEAD).setDraftModel("another@1"));
+        assertThat(assigned("head").getDraft().getSourcesCount()).isEqualTo(2);
+
+        here("head", Reach.DIRECT, serving(LARGE, HEAD).setDraftModel(SMALL.id()));
+        AssignedShard before = assigned("head");
+        assertThat(before.getDraft().getSourcesList()).containsExactly("http://h/small");
+        presence.remove("near");
+        assertThat(assigned("head")).isEqualTo(before);
+    }
+
+    @Test
+    void aWorkerIsToldWhatLiesWithNobodyElse() {
+        place();
+        apply(new PublishModel(LARGE, List.of("sahkar://desk:9000"), 0, 1));
+        has("head", new HeldShard(LARGE.id(), HEAD), new HeldShard(SMALL.id(), new Span(0, 2)));
+        has("tail", new HeldShard(LARGE.id(), new Span(2, 6)), new HeldShard("gone@1", HEAD));
+        assertThat(lastCopies("head")).as("the small one is on the web").containsExactly(HEAD);
+        assertThat(lastCopies("tail")).containsExactly(new Span(2, 6));
+
+        has("near", new HeldShard(LARGE.id(), new Span(0, 2)));
+        assertThat(lastCopies("head")).as("two others have its blocks").isEmpty();
+        presence.remove("tail");
+        assertThat(lastCopies("head")).containsExactly(HEAD);
+
+        has("head", new HeldShard(LARGE.id(), HEAD), new HeldShard(LARGE.id(), new Span(1, 6)));
+        assertThat(lastCopies("head")).as("twice on one disk").hasSize(2);
+    }
+
+    private List<Span> lastCopies(String worker) {
+        return assignments().of(worker).getLastCopiesList().stream()
+                .map(copy -> Wire.fromWire(copy.getSpan()))
+                .toList();
+    }
+
+    private void has(String worker, HeldShard... onDisk) {
+        presence.put(
+                worker,
+                new WorkerPresence(
+                        worker,
+                        State.HERE,
+                        1,
+                        List.of(),
+                        1,
+                        Map.of(),
+                        Reach.DIRECT,
+                        "",
+                        false,
+                        List.of(onDisk),
+                        0));
+    }
+
+    private void place() {
+        apply(new PublishModel(LARGE, List.of("http://h/large"), 0, 1));
+        apply(new PublishModel(SMALL, List.of("http://h/small"), 0, 1));
+        for (String worker : List.of("head", "tail", "near", "far")) {
+            apply(new RegisterWorker(Fixtures.worker(worker, 1 << 20, 1)));
+        }
+        SortedMap<String, List<coop.sahkar.coordinator.state.AssignedShard>> all = new TreeMap<>();
+        all.put("head", List.of(part(HEAD)));
+        all.put("tail", List.of(part(TAIL)));
+        apply(new AdoptPlacement(new Placement(1, 0, all)));
+    }
+
+    private static coop.sahkar.coordinator.state.AssignedShard part(Span span) {
+        return new coop.sahkar.coordinator.state.AssignedShard(LARGE.id(), span, 64);
+    }
+
+    private static ShardReport.Builder serving(ModelManifest model, Span span) {
+        return ShardReport.newBuilder()
+                .setModelId(model.id())
+                .setSpan(Wire.toWire(span))
+                .setState(ShardState.SHARD_STATE_SERVING);
+    }
+
+    private void here(String worker, Reach reach, ShardReport.Builder report) {
+        List<ShardStatus> shards =
+                WorkerAdapter.shards(WorkerReport.newBuilder().addShards(report).build());
+        presence.put(
+                worker,
+                new WorkerPresence(
+                        worker,
+                        State.HERE,
+                        1,
+                        shards,
+                        1,
+                        Map.of(),
+                        reach,
+                        reach == Reach.RELAYED ? "relay/" + worker : ""));
+    }
+
+    private AssignmentBuilder assignments() {
+        return new AssignmentBuilder(state, presence);
+    }
+
+    private AssignedShard assigned(String worker) {
+        return assignments().of(worker).getShards(0);
+    }
+
+    private void apply(Command command) {
+        CommandId id = new CommandId(1, state.recent().size());
+        Outcome outcome = Transition.apply(state, new LoggedCommand(id, command));
+        assertThat(outcome.refusal()).isNull();
+        state = outcome.state();
+    }
+}

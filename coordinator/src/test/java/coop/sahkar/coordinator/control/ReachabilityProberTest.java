@@ -1,0 +1,105 @@
+package coop.sahkar.coordinator.control;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ReachGrpc;
+import coop.sahkar.proto.v1.WhoReply;
+import coop.sahkar.proto.v1.WhoRequest;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.ReservedPort;
+import coop.sahkar.testing.TestDefaults;
+import io.grpc.Server;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import io.grpc.stub.StreamObserver;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+class ReachabilityProberTest {
+
+    private final ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+    private final ReachabilityProber dialBack = new ReachabilityProber(Transport.OPEN, time);
+    private final AtomicBoolean wanted = new AtomicBoolean(true);
+    private final List<Optional<String>> verdicts = new CopyOnWriteArrayList<>();
+    private @Nullable Server server;
+    private @Nullable Thread dialling;
+
+    @AfterEach
+    void end() {
+        if (server != null) {
+            server.shutdownNow();
+        }
+        if (dialling != null) {
+            dialling.interrupt();
+        }
+    }
+
+    @Test
+    void aWorkerThatWasNotFoundIsFoundLater() throws Exception {
+        Thread thread;
+        try (ReservedPort refusing = new ReservedPort()) {
+            thread = dial("w", refusing.port());
+            time.awaitSleepers(1);
+            assertThat(verdicts.getFirst()).get().asString().contains("nobody answers");
+            serve("w", refusing.port());
+        }
+        time.advance(Duration.ofMillis(ReachabilityProber.PAUSE_MILLIS - 1));
+        assertThat(verdicts).hasSize(1);
+        time.advance(Duration.ofMillis(1));
+        assertThat(thread.join(TestDefaults.HANG)).isTrue();
+        assertThat(verdicts.getLast()).isEmpty();
+        assertThat(verdicts.stream().filter(Optional::isEmpty)).hasSize(1);
+    }
+
+    @Test
+    void nobodyIsDialledInVainForEver() throws Exception {
+        Thread thread = dial("w", serve("somebody-else", 0));
+        time.awaitSleepers(1);
+        assertThat(verdicts.getFirst()).get().asString().contains("another worker answers");
+        wanted.set(false);
+        time.advance(Duration.ofMillis(ReachabilityProber.PAUSE_MILLIS));
+        assertThat(thread.join(TestDefaults.HANG)).isTrue();
+        assertThat(verdicts).allMatch(Optional::isPresent);
+    }
+
+    private Thread dial(String workerId, int port) {
+        Thread thread =
+                Thread.startVirtualThread(() ->
+                        dialBack.untilFound(
+                                workerId, "127.0.0.1:" + port, wanted::get, verdicts::add));
+        dialling = thread;
+        return thread;
+    }
+
+    private int serve(String workerId, int port) throws Exception {
+        server =
+                NettyServerBuilder.forAddress(
+                                new InetSocketAddress(InetAddress.getLoopbackAddress(), port))
+                        .addService(new Here(workerId))
+                        .build()
+                        .start();
+        return server.getPort();
+    }
+
+    private static final class Here extends ReachGrpc.ReachImplBase {
+        private final String workerId;
+
+        Here(String workerId) {
+            this.workerId = workerId;
+        }
+
+        @Override
+        public void who(WhoRequest request, StreamObserver<WhoReply> out) {
+            out.onNext(WhoReply.newBuilder().setWorkerId(workerId).build());
+            out.onCompleted();
+        }
+    }
+}

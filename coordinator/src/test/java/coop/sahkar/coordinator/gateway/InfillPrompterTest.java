@@ -1,0 +1,110 @@
+package coop.sahkar.coordinator.gateway;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import tools.jackson.databind.JsonNode;
+
+/** Texts with a gap, as editors send them. Each character is a token here, ^ begins a text. */
+class InfillPrompterTest {
+    private static final String CODE = "\"prompt\":\"a = <|fim_suffix|>\",\"suffix\":\"; b\"";
+
+    /** Not shared: the gateway caches the control tokens of a model, which differ between tests. */
+    private final GatewayFixture fixture = new GatewayFixture();
+
+    private final Caller caller = fixture.caller;
+    private final ScriptedHead head = fixture.head("a", ScriptedHead.saying("1"));
+
+    @AfterEach
+    void close() {
+        fixture.close();
+    }
+
+    private String asked() {
+        StringBuilder text = new StringBuilder();
+        head.requests
+                .getLast()
+                .getRequest()
+                .getTokens()
+                .getTokensList()
+                .forEach(text::appendCodePoint);
+        return text.toString()
+                .replace("\uE000", "PRE")
+                .replace("\uE001", "SUF")
+                .replace("\uE002", "MID");
+    }
+
+    private Caller.Reply complete(String fields) {
+        return caller.post(
+                "/v1/completions", "{\"model\":\"%s\",%s}".formatted(ScriptedPool.NAME, fields));
+    }
+
+    @Test
+    void theModelSeesBothSidesOfTheGapAndWhatIsTypedStaysText() {
+        head.markup = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
+        assertThat(complete(CODE).json().at("/choices/0/text").stringValue()).isEqualTo("1");
+        assertThat(asked()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
+        assertThat(complete(CODE + ",\"stream\":true").frames()).isNotEmpty();
+        assertThat(complete("\"prompt\":\"\",\"suffix\":\"b\"").status()).isEqualTo(200);
+        assertThat(asked()).isEqualTo("^PRESUFbMID");
+        assertThat(complete("\"prompt\":[\"x\",\"y\"],\"suffix\":\"b\"").json().get("choices"))
+                .hasSize(2);
+        assertThat(complete("\"prompt\":\"x\",\"suffix\":\"\"").status()).isEqualTo(200);
+        assertThat(head.requests.getLast().getRequest().getPrompt()).isEqualTo("x");
+    }
+
+    @Test
+    void someModelsReadWhatStandsBehindFirst() {
+        head.markup = List.of("[PREFIX]", "[SUFFIX]");
+        assertThat(complete(CODE).status()).isEqualTo(200);
+        assertThat(asked()).isEqualTo("^SUF; bPREa = <|fim_suffix|>");
+    }
+
+    @Test
+    void ollamaAndLlamaServerAskInTheirOwnWords() {
+        head.markup = List.of("<fim_prefix>", "<fim_suffix>", "<fim_middle>");
+        JsonNode ollama =
+                caller.post(
+                                "/api/generate",
+                                "{\"model\":\"%s\",%s,\"stream\":false}"
+                                        .formatted(ScriptedPool.NAME, CODE))
+                        .json();
+        assertThat(ollama.get("response").stringValue()).isEqualTo("1");
+        assertThat(asked()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
+        JsonNode llama =
+                caller.post(
+                                "/infill",
+                                """
+                                {"input_prefix":"a\\n","input_suffix":"","prompt":"b",
+                                 "input_extra":[{"filename":"f","text":"c"}]}\
+                                """)
+                        .json();
+        assertThat(llama.get("content").stringValue()).isEqualTo("1");
+        assertThat(asked()).isEqualTo("^--- f ---\nc\n\nPREa\nSUFMIDb");
+    }
+
+    @Test
+    void howAModelFillsInIsAskedOnce() {
+        head.markup = List.of("<|fim_prefix|>", "<|fim_suffix|>", "<|fim_middle|>");
+        assertThat(complete(CODE).status()).isEqualTo(200);
+        int first = head.tokenized.size();
+        assertThat(complete(CODE).status()).isEqualTo(200);
+        assertThat(head.tokenized.size() - first).as("both sides of the gap").isEqualTo(2);
+        assertThat(asked()).isEqualTo("^PREa = <|fim_suffix|>SUF; bMID");
+    }
+
+    @Test
+    void aModelThatCannotFillInIsNamed() {
+        Caller.Reply reply = complete(CODE);
+        assertThat(reply.status()).isEqualTo(400);
+        assertThat(reply.json().at("/error/param").stringValue()).isEqualTo("suffix");
+        assertThat(reply.json().at("/error/message").stringValue())
+                .contains("was not trained to fill in");
+        assertThat(head.requests).isEmpty();
+        assertThat(complete("\"prompt\":[1,2],\"suffix\":\"b\"").status()).isEqualTo(400);
+        assertThat(complete(CODE + ",\"echo\":true").json().at("/error/param").stringValue())
+                .isEqualTo("echo");
+    }
+}

@@ -1,0 +1,52 @@
+package coop.sahkar.coordinator.gateway;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.proto.Problem;
+import java.net.http.HttpRequest;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** What a reader hears beside an answer, if it asks to. */
+class ProgressEventsTest {
+    private static final String STREAM = GatewayFixture.chat(",\"stream\":true");
+
+    @Test
+    void itsPlaceInTheQueueAndThenWhoAnswers() {
+        try (GatewayFixture fixture = new GatewayFixture()) {
+            fixture.head("a", ScriptedHead.saying("fine"));
+            fixture.pool.mostWaiting = 2;
+            fixture.pool.refusal =
+                    new Problem(Problem.Kind.OVERLOADED, "Every chain is full.", "", 1_000);
+            fixture.pool.waitMillis = Integer.MAX_VALUE;
+            Caller.Streaming stream = fixture.caller.stream(request(fixture, true));
+            await().until(() -> fixture.gateway.waiting() == 1);
+            // The headers go out after 0.3 s, the first progress event a second later.
+            fixture.advanceUntil(1_300, () -> stream.count("sahkar.progress") > 0);
+            fixture.pool.refusal = null;
+            fixture.time.advance(Duration.ofMillis(AdmissionController.LOOK_MILLIS));
+            List<String> heard = stream.allLines();
+            assertThat(heard)
+                    .anySatisfy(frame ->
+                            assertThat(frame).contains("\"state\":\"waiting\",\"place\":1"))
+                    .anySatisfy(frame ->
+                            assertThat(frame)
+                                    .contains("\"state\":\"answering\"", "\"blocks\":[0,6]"))
+                    .anySatisfy(frame -> assertThat(frame).contains("fine"));
+            assertThat(fixture.caller.send(request(fixture, false)).frames())
+                    .as("who did not ask")
+                    .noneMatch(frame -> frame.contains("sahkar.progress"));
+        }
+    }
+
+    private static HttpRequest request(GatewayFixture fixture, boolean wanted) {
+        return fixture.caller
+                .request("/v1/chat/completions")
+                .header("content-type", "application/json")
+                .header("x-sahkar-progress", Boolean.toString(wanted))
+                .POST(HttpRequest.BodyPublishers.ofString(STREAM))
+                .build();
+    }
+}

@@ -1,0 +1,36 @@
+package coop.sahkar.coordinator.gateway;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.testing.ManualTime;
+import java.time.Duration;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+/** When a stream without a head sends its headers and keep-alives. */
+class StreamedCompletionTest {
+    @ParameterizedTest
+    @CsvSource({"4999, 0, 500, false", "5000, 4999, 200, false", "5000, 5000, 200, true"})
+    void headersAndPingsAreSentWhenDue(
+            long waitedMillis, long silentMillis, int status, boolean pinged) {
+        try (ManualTime time = new ManualTime()) {
+            ApiFormat format =
+                    new OpenAiFormat(new CompletionJson(true, "chatcmpl-1", 1, "m", true), 1, null);
+            StreamedCompletion answer =
+                    new StreamedCompletion(
+                            format,
+                            1,
+                            GatewayTimeouts.DEFAULT,
+                            new CompletionHeaders(null, "messages"),
+                            time);
+            GenerationListener listener = answer.choice(0);
+            listener.waiting(waitedMillis, "");
+            time.advance(Duration.ofMillis(silentMillis));
+            listener.waiting(waitedMillis + silentMillis, "");
+            listener.event(Problems.failedEvent(Problems.gatewayFailed(), ""));
+            var response = Caller.result(answer.response().aggregate());
+            assertThat(response.status().code()).isEqualTo(status);
+            assertThat(response.contentUtf8().contains(": ping")).isEqualTo(pinged);
+        }
+    }
+}

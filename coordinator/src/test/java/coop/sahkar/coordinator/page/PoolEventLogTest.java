@@ -1,0 +1,137 @@
+package coop.sahkar.coordinator.page;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.page.PoolEventLog.Event;
+import coop.sahkar.coordinator.page.PoolEventLog.EventType;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.RepairStage;
+import coop.sahkar.proto.v1.RepairStatus;
+import coop.sahkar.proto.v1.RepairsStatus;
+import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.List;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+
+class PoolEventLogTest {
+    private static final WorkerStatus HERE = worker("here").setPresent(true).build();
+
+    private final PoolEventLog diary = new PoolEventLog();
+
+    @Test
+    void whoComesAndGoesIsTold() {
+        diary.look(pool(worker("a").setPresent(true)), 1_000);
+        assertThat(diary.events()).as("who was there before").isEmpty();
+        diary.look(pool(worker("a").setLeaving(true), worker("b").setPresent(true)), 2_000);
+        assertThat(diary.sinceMillis("a")).isEqualTo(1_000);
+        diary.look(pool(worker("a"), worker("b").setExcluded("wrong")), 3_000);
+        assertThat(diary.events())
+                .containsExactlyInAnyOrder(
+                        new Event(2_000, EventType.JOINED, List.of("b"), 1),
+                        new Event(2_000, EventType.LEAVING, List.of("a"), 1),
+                        new Event(3_000, EventType.LEFT, List.of("a"), 1),
+                        new Event(3_000, EventType.EXCLUDED, List.of("b"), 1));
+        assertThat(diary.sinceMillis("a")).isEqualTo(3_000);
+    }
+
+    @Test
+    void aCrowdIsOneEventAndOldOnesAreForgotten() {
+        diary.look(pool(), 0);
+        WorkerStatus.Builder[] crowd =
+                IntStream.range(0, 10_000)
+                        .mapToObj(i -> worker("w" + i).setPresent(true))
+                        .toArray(WorkerStatus.Builder[]::new);
+        diary.look(pool(crowd), 1);
+        assertThat(diary.events())
+                .containsExactly(new Event(1, EventType.JOINED, List.of(), 10_000));
+        for (int i = 0; i < PoolEventLog.MOST_EVENTS; i++) {
+            diary.look(pool(), 2 + 2 * i);
+            diary.look(pool(worker("a").setPresent(true)), 3 + 2 * i);
+        }
+        assertThat(diary.events()).hasSize(PoolEventLog.MOST_EVENTS);
+    }
+
+    @Test
+    void eachRepairIsToldOnce() {
+        diary.look(repaired(1, "a"), 0);
+        diary.look(repaired(2, "b", "a"), 1);
+        diary.look(repaired(2, "b", "a"), 2);
+        assertThat(diary.events())
+                .containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
+    }
+
+    @Test
+    void anAnswerThatNobodyWentOnWithIsNotToldToHaveGoneOn() {
+        diary.look(repairs(), 0);
+        RepairStatus.Builder first = repair(RepairStage.REPAIR_STAGE_FINISHED, 1, "a");
+        diary.look(repairs(first), 1);
+        RepairStatus.Builder second = repair(RepairStage.REPAIR_STAGE_FAILED, 2, "b");
+        diary.look(repairs(second, first), 2);
+        assertThat(diary.events())
+                .containsExactly(
+                        new Event(2, EventType.BROKEN_OFF, List.of("b"), 1),
+                        new Event(1, EventType.REPAIRED, List.of("a"), 1));
+    }
+
+    @Test
+    void whereNobodyIsLeftNoAnswerWentOnWithOthers() {
+        diary.look(repairs(), 0);
+        PoolStatus repaired = repairs(repair(RepairStage.REPAIR_STAGE_FINISHED, 1, "a"));
+        diary.look(repaired.toBuilder().clearWorkers().build(), 1);
+        assertThat(diary.events()).isEmpty();
+    }
+
+    @Test
+    void aRepairThatAnotherFollowedIsNoEndOfAnAnswer() {
+        diary.look(repairs(), 0);
+        diary.look(
+                repairs(
+                        repair(RepairStage.REPAIR_STAGE_FINISHED, 2, "b"),
+                        repair(RepairStage.REPAIR_STAGE_FAILED, 1, "a")),
+                1);
+        assertThat(diary.events())
+                .containsExactly(new Event(1, EventType.REPAIRED, List.of("b"), 1));
+    }
+
+    private static RepairStatus.Builder repair(RepairStage stage, int epoch, String lost) {
+        return RepairStatus.newBuilder().setStage(stage).setEpoch(epoch).addLostWorkers(lost);
+    }
+
+    private static PoolStatus repairs(RepairStatus.Builder... newestFirst) {
+        RepairsStatus.Builder repairs = RepairsStatus.newBuilder();
+        for (RepairStatus.Builder repair : newestFirst) {
+            repairs.addLast(repair);
+        }
+        repairs.setFinished(count(repairs, RepairStage.REPAIR_STAGE_FINISHED));
+        repairs.setFailed(count(repairs, RepairStage.REPAIR_STAGE_FAILED));
+        return PoolStatus.newBuilder().addWorkers(HERE).setRepairs(repairs).build();
+    }
+
+    private static long count(RepairsStatus.Builder repairs, RepairStage stage) {
+        return repairs.getLastList().stream().filter(one -> one.getStage() == stage).count();
+    }
+
+    private static PoolStatus repaired(int finished, String... lost) {
+        RepairsStatus.Builder repairs = RepairsStatus.newBuilder().setFinished(finished);
+        for (String worker : lost) {
+            repairs.addLast(
+                    RepairStatus.newBuilder()
+                            .setStage(RepairStage.REPAIR_STAGE_FINISHED)
+                            .addLostWorkers(worker));
+        }
+        return PoolStatus.newBuilder().addWorkers(HERE).setRepairs(repairs).build();
+    }
+
+    private static WorkerStatus.Builder worker(String id) {
+        return WorkerStatus.newBuilder().setHello(WorkerHello.newBuilder().setWorkerId(id));
+    }
+
+    private static PoolStatus pool(WorkerStatus.Builder... workers) {
+        PoolStatus.Builder status = PoolStatus.newBuilder();
+        for (WorkerStatus.Builder worker : workers) {
+            status.addWorkers(worker);
+        }
+        return status.build();
+    }
+}

@@ -1,0 +1,57 @@
+package coop.sahkar.coordinator.placement;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Span;
+import java.util.List;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+
+class ContextLimitsTest {
+    private final ModelRecord model = new ModelRecord(Fixtures.model("m", 6), List.of(), 1, 0);
+    private final ContextLimits room = new ContextLimits();
+    private final TreeMap<String, List<AssignedShard>> placed = new TreeMap<>();
+    private long generation = 1;
+
+    private int most() {
+        TreeMap<String, ModelRecord> models = new TreeMap<>();
+        models.put(model.id(), model);
+        Placement placement = new Placement(generation++, 0, placed);
+        return room.most(
+                new PoolState(
+                        Policy.DEFAULT,
+                        new TreeMap<>(),
+                        models,
+                        placement,
+                        new TreeMap<>(),
+                        List.of()),
+                model);
+    }
+
+    private void holds(String worker, int first, int end, int cells) {
+        placed.put(worker, List.of(new AssignedShard(model.id(), new Span(first, end), cells)));
+    }
+
+    @Test
+    void aSessionIsAsLongAsTheRoomiestChainHasRoomFor() {
+        int allowed = most();
+        assertThat(allowed).isGreaterThan(64);
+        holds("a", 0, 3, 64);
+        assertThat(most())
+                .as("nobody has the rest, and what it will be is open")
+                .isEqualTo(allowed);
+        holds("b", 3, 6, 32);
+        assertThat(most()).isEqualTo(32);
+        holds("c", 3, 6, 64);
+        assertThat(most()).isEqualTo(64);
+        holds("a", 0, 3, 1 << 20);
+        holds("c", 3, 6, 1 << 20);
+        assertThat(most()).isEqualTo(allowed);
+    }
+}

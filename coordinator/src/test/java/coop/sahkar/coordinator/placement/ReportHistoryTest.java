@@ -1,0 +1,108 @@
+package coop.sahkar.coordinator.placement;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.WorkerPresence;
+import coop.sahkar.coordinator.liveness.WorkerPresence.State;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.Span;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import org.junit.jupiter.api.Test;
+
+class ReportHistoryTest {
+    private static final ModelRecord MODEL =
+            new ModelRecord(Fixtures.model("m", 6), List.of(), 1, 0);
+
+    private final ReportHistory recent = new ReportHistory();
+    private PoolState pool = poolOf(MODEL);
+    private long now = 1_000;
+
+    @Test
+    void aFailureIsRememberedForLongerEachTime() {
+        long held = ReportHistory.FAILURE_MILLIS;
+        for (int times = 0; times < 5; times++) {
+            see(Phase.FAILED);
+            assertThat(heldAfter(held - 1)).as("failure %s", times).isTrue();
+            assertThat(heldAfter(1)).as("failure %s", times).isFalse();
+            held *= 2;
+        }
+    }
+
+    @Test
+    void oneFailureThatIsReportedOverAndOverIsOne() {
+        for (int i = 0; i < 100; i++) {
+            see(Phase.FAILED);
+            now += 1_000;
+        }
+        see(Phase.FAILED);
+        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isFalse();
+    }
+
+    @Test
+    void whoHasDoneWellForADayBeginsAnew() {
+        see(Phase.FAILED);
+        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isFalse();
+        see(Phase.FAILED);
+        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isTrue();
+        assertThat(heldAfter(24 * 60 * 60 * 1_000L)).isFalse();
+        see(Phase.FAILED);
+        assertThat(heldAfter(ReportHistory.FAILURE_MILLIS)).isFalse();
+    }
+
+    @Test
+    void whatFailedWithAModelIsForgottenWithIt() {
+        see(Phase.FAILED);
+        assertThat(heldAfter(1)).isTrue();
+        pool = PoolState.EMPTY;
+        see(Phase.FAILED);
+        pool = poolOf(MODEL);
+        assertThat(heldAfter(1)).isFalse();
+    }
+
+    private static PoolState poolOf(ModelRecord model) {
+        return new PoolState(
+                Policy.DEFAULT,
+                new TreeMap<>(),
+                new TreeMap<>(Map.of(model.id(), model)),
+                PoolState.EMPTY.placement(),
+                new TreeMap<>(),
+                List.of());
+    }
+
+    private boolean heldAfter(long millis) {
+        now += millis;
+        see(Phase.LOADING);
+        return recent.failed().containsKey("w");
+    }
+
+    private void see(Phase phase) {
+        ShardStatus shard =
+                new ShardStatus(
+                        MODEL.id(),
+                        new Span(0, 2),
+                        phase,
+                        0,
+                        0,
+                        "",
+                        512,
+                        0,
+                        0,
+                        0,
+                        0,
+                        0,
+                        TokenTimings.UNKNOWN);
+        WorkerPresence worker = new WorkerPresence("w", State.HERE, 0, List.of(shard), 0, Map.of());
+        recent.observe(
+                new PlacementSnapshot(pool, new TreeMap<>(), new TreeSet<>(), true, now),
+                List.of(worker));
+    }
+}

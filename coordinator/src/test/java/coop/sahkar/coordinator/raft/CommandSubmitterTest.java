@@ -1,0 +1,23 @@
+package coop.sahkar.coordinator.raft;
+
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import coop.sahkar.coordinator.state.LogUnavailableException;
+import java.util.concurrent.CompletableFuture;
+import org.apache.ratis.protocol.RaftClientReply;
+import org.apache.ratis.protocol.exceptions.AlreadyClosedException;
+import org.junit.jupiter.api.Test;
+
+class CommandSubmitterTest {
+    /** Donors read it, whose worker is not let in meanwhile. */
+    @Test
+    void withoutAMajorityALibrarysWordsStayOutOfTheMessage() {
+        CompletableFuture<RaftClientReply> closed =
+                CompletableFuture.failedFuture(new AlreadyClosedException("SlidingWindow$Client"));
+        assertThatThrownBy(
+                        () -> CommandSubmitter.await(closed, new CompletableFuture<>(), 1000, 1000))
+                .isInstanceOf(LogUnavailableException.class)
+                .hasMessageContaining("cannot agree")
+                .hasMessageNotContainingAny("SlidingWindow", "apache");
+    }
+}

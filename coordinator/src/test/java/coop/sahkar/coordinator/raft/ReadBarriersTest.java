@@ -1,0 +1,79 @@
+package coop.sahkar.coordinator.raft;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
+import coop.sahkar.coordinator.state.LogUnavailableException;
+import coop.sahkar.testing.TestDefaults;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Test;
+
+/** Many readers wait for one entry of the log, but none for one that was sent before it came. */
+class ReadBarriersTest {
+    private static final int READERS = 20;
+
+    private final AtomicInteger sent = new AtomicInteger();
+    private final Semaphore written = new Semaphore(0);
+    private final ReadBarriers barriers = new ReadBarriers(this::write);
+
+    private void write() {
+        sent.incrementAndGet();
+        written.acquireUninterruptibly();
+    }
+
+    @Test
+    void whoComesWhileOneIsUnderWayWaitsForTheNextAndSharesIt() {
+        CompletableFuture<Void> first = pass();
+        await().until(() -> sent.get() == 1);
+        List<CompletableFuture<Void>> others = new ArrayList<>();
+        for (int i = 0; i < READERS; i++) {
+            others.add(pass());
+        }
+        await().until(() -> barriers.waiting() == READERS);
+        written.release();
+        first.join();
+        await().until(() -> sent.get() == 2);
+        assertThat(others).noneMatch(CompletableFuture::isDone);
+        written.release();
+        others.forEach(CompletableFuture::join);
+        assertThat(sent).hasValue(2);
+    }
+
+    @Test
+    void oneThatFailsAnswersNobody() {
+        ReadBarriers failing =
+                new ReadBarriers(() -> {
+                    if (sent.incrementAndGet() == 1) {
+                        throw new LogUnavailableException("no majority");
+                    }
+                });
+        assertThatThrownBy(() -> failing.pass(TestDefaults.HANG.toMillis()))
+                .hasMessage("no majority");
+        failing.pass(TestDefaults.HANG.toMillis());
+        assertThat(sent).hasValue(2);
+    }
+
+    @Test
+    void nobodyWaitsForEver() {
+        CompletableFuture<Void> first = pass();
+        await().until(() -> sent.get() == 1);
+        assertThatThrownBy(() -> barriers.pass(1)).isInstanceOf(LogUnavailableException.class);
+        written.release();
+        first.join();
+    }
+
+    private CompletableFuture<Void> pass() {
+        CompletableFuture<Void> passed = new CompletableFuture<>();
+        Thread.ofVirtual()
+                .start(() -> {
+                    barriers.pass(TestDefaults.HANG.toMillis());
+                    passed.complete(null);
+                });
+        return passed;
+    }
+}

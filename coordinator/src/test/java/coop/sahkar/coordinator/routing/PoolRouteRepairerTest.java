@@ -1,0 +1,185 @@
+package coop.sahkar.coordinator.routing;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.coordinator.Fixtures;
+import coop.sahkar.coordinator.liveness.LatencyTable;
+import coop.sahkar.coordinator.liveness.LeaseTable;
+import coop.sahkar.coordinator.liveness.Liveness;
+import coop.sahkar.coordinator.liveness.ShardStatus;
+import coop.sahkar.coordinator.liveness.ShardStatus.Phase;
+import coop.sahkar.coordinator.liveness.ShardStatus.TokenTimings;
+import coop.sahkar.coordinator.liveness.WorkerPresence.Reach;
+import coop.sahkar.coordinator.state.AssignedShard;
+import coop.sahkar.coordinator.state.ModelManifest;
+import coop.sahkar.coordinator.state.ModelRecord;
+import coop.sahkar.coordinator.state.Placement;
+import coop.sahkar.coordinator.state.PoolState;
+import coop.sahkar.coordinator.state.WorkerRecord;
+import coop.sahkar.governance.Policy;
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.proto.SealedTicket;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Span;
+import coop.sahkar.proto.Ticket;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+
+/** A model of two parts with one holder each; the session lost the second. */
+class PoolRouteRepairerTest {
+    private static final long NOW = 1_000;
+
+    private final ModelRecord model = model();
+    private final TreeMap<String, WorkerRecord> workers = new TreeMap<>();
+    private final LeaseTable leases = new LeaseTable(0);
+    private final long behind;
+    private boolean extendedSampling;
+    private Placement placement = new Placement(1, 0, new TreeMap<>());
+
+    PoolRouteRepairerTest() {
+        holds("a", new Span(0, 3));
+        behind = holds("b", new Span(3, 6));
+    }
+
+    private static ModelRecord model() {
+        ModelManifest manifest = Fixtures.model("m", 6);
+        return new ModelRecord(manifest, List.of(), 1, 0);
+    }
+
+    private long holds(String id, Span span) {
+        return holds(id, span, 512);
+    }
+
+    private long holds(String id, Span span, int kvCells) {
+        workers.put(id, Fixtures.worker(id, 1L << 30, 1_000_000_000));
+        long attachment = leases.attached(id, NOW);
+        leases.dialled(id, attachment, Reach.DIRECT);
+        ShardStatus shard =
+                new ShardStatus(
+                        model.id(),
+                        span,
+                        Phase.SERVING,
+                        0,
+                        0,
+                        "",
+                        kvCells,
+                        0,
+                        0,
+                        0,
+                        0,
+                        0,
+                        TokenTimings.UNKNOWN);
+        leases.reported(id, attachment, 1, List.of(shard), NOW);
+        return attachment;
+    }
+
+    private RouteResult repair(Set<String> lost, RepairQuery.HeadPolicy head) {
+        TreeMap<String, ModelRecord> models = new TreeMap<>();
+        models.put(model.id(), model);
+        PoolState state =
+                new PoolState(
+                        Policy.DEFAULT, workers, models, placement, new TreeMap<>(), List.of());
+        PoolRouteRepairer repairs =
+                new PoolRouteRepairer(
+                        () -> state,
+                        new Liveness(() -> state, leases, () -> NOW),
+                        new LatencyTable(),
+                        new RecentLosses(),
+                        _ -> "",
+                        ticket -> new SealedTicket(ticket, new byte[1], new byte[1], "key"),
+                        () -> NOW);
+        Ticket current =
+                new Ticket(
+                        new SessionId(1, 2),
+                        1,
+                        model.id(),
+                        6,
+                        List.of(
+                                new RouteStage("a", "a.test:4000", new Span(0, 3)),
+                                new RouteStage("b", "b.test:4000", new Span(3, 6))),
+                        "",
+                        100,
+                        NOW + 60_000,
+                        1,
+                        extendedSampling);
+        return repairs.repair(new RepairQuery(current, lost, 17, head));
+    }
+
+    @Test
+    void whoeverIsBlamedButReportsAsEverIsWaitedFor() {
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO))
+                .isInstanceOfSatisfying(
+                        RouteResult.NoRoute.class,
+                        none -> assertThat(none.prospect()).isEqualTo(RouteOutlook.HEALING));
+        assertThat(repair(Set.of(), RepairQuery.HeadPolicy.MAY_GO))
+                .isInstanceOf(RouteResult.Found.class);
+    }
+
+    @Test
+    void aSessionWithExtendedSamplingAvoidsOutdatedWorkers() {
+        leases.setExtendedSampling("old", holds("old", new Span(3, 6)), false);
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.STAYS))
+                .isInstanceOf(RouteResult.Found.class);
+
+        extendedSampling = true;
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.STAYS))
+                .isInstanceOfSatisfying(
+                        RouteResult.NoRoute.class,
+                        none ->
+                                assertThat(none.problem().message())
+                                        .endsWith("need an upgrade: old."));
+
+        holds("new", new Span(3, 6));
+        leases.setExtendedSampling("b", behind, false); // restarted with an older release
+        assertThat(repair(Set.of(), RepairQuery.HeadPolicy.STAYS))
+                .isInstanceOfSatisfying(
+                        RouteResult.Found.class,
+                        found -> {
+                            Ticket next = found.route().ticket().ticket();
+                            assertThat(next.tail().workerId()).isEqualTo("new");
+                            assertThat(next.extendedSampling()).isTrue();
+                        });
+    }
+
+    @Test
+    void whoeverIsAwayIsNot() {
+        leases.ended("b", behind, NOW);
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO))
+                .isInstanceOfSatisfying(
+                        RouteResult.NoRoute.class,
+                        none -> assertThat(none.prospect()).isEqualTo(RouteOutlook.NONE));
+    }
+
+    @Test
+    void theAnswerSaysWhomItWaitsFor() {
+        AssignedShard lost = new AssignedShard(model.id(), new Span(3, 6), 512);
+        placement = new Placement(1, 0, new TreeMap<>(Map.of("b", List.of(lost))));
+        leases.ended("b", behind, NOW);
+        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO)))
+                .isEqualTo(
+                        "No other worker serves blocks 3 to 5 of m now. Worker b, which is to serve blocks 3 to 5, is away.");
+    }
+
+    @Test
+    void theAnswerSaysThatItIsTooLongForWhoIsLeft() {
+        holds("c", new Span(3, 6), 64);
+        assertThat(why(repair(Set.of("b"), RepairQuery.HeadPolicy.MAY_GO)))
+                .isEqualTo(
+                        "The workers that are left for blocks 3 to 5 of m have less room than the 100 tokens that this session may take.");
+    }
+
+    private static String why(RouteResult answer) {
+        return answer instanceof RouteResult.NoRoute(var problem, var _) ? problem.message() : "";
+    }
+
+    @Test
+    void aHeadAsksAgainByItself() {
+        assertThat(repair(Set.of("b"), RepairQuery.HeadPolicy.STAYS))
+                .isInstanceOfSatisfying(
+                        RouteResult.NoRoute.class,
+                        none -> assertThat(none.prospect()).isEqualTo(RouteOutlook.NONE));
+    }
+}

@@ -1,0 +1,109 @@
+package coop.sahkar.deploy.cli;
+
+import coop.sahkar.deploy.cli.Finding.Scope;
+import java.util.Locale;
+
+/**
+ * What can be wrong. Programs and other languages go by the code; a name in braces stands for that
+ * value of a {@link Finding}. Both stay as they are once they are released.
+ */
+enum FindingType {
+    DISK_FULL(
+            "The disk of {folder} is full: {free_bytes} are free",
+            "make room there, or lend less: sahkar worker --disk SIZE"),
+    DISK_FILLS("The disk of {folder} fills: {free_bytes} are free", DISK_FULL.mend),
+    CLOCK_AHEAD(
+            "This machine's clock is {off_millis} ahead of that of coordinator {coordinator}; tickets and certificates go by it",
+            "timedatectl set-ntp true"),
+    CLOCK_BEHIND(
+            "This machine's clock is {off_millis} behind that of coordinator {coordinator}; tickets and certificates go by it",
+            CLOCK_AHEAD.mend),
+    CERTIFICATE_EXPIRED(
+            "The certificate of {node} has expired, on {day}",
+            "see that the node runs and reaches a coordinator that has the authority's key: it is renewed by itself then"),
+    CERTIFICATE_ENDS(
+            "The certificate of {node} ends on {day} and is not renewed", CERTIFICATE_EXPIRED.mend),
+    CERTIFICATE_REFUSED(
+            "The pool refuses the certificate of {node}: it was revoked, or is of another pool",
+            "if it may join again: delete the folder {folder}, and start it once with a new token, --join FILE"),
+    UNREADABLE("{reason}", "let the coordinator's user read it"),
+    UNANSWERED("{reason}", "sahkar doctor --coordinator HOST:PORT"),
+    COORDINATOR_SILENT(
+            "The coordinator at {address} does not answer", "sahkar coordinator, on its machine"),
+    NO_MAJORITY(
+            Scope.POOL,
+            "Coordinator {coordinator} reaches no majority of the others",
+            "sahkar coordinator status; start those that are down"),
+    OWN_WORKER_EXCLUDED(
+            Scope.POOL,
+            "This machine's worker {worker} is excluded: {reason}",
+            "sahkar workers readmit {worker}, when that is mended"),
+    WORKER_EXCLUDED(Scope.POOL, "Worker {worker} is excluded: {reason}", OWN_WORKER_EXCLUDED.mend),
+    BLOCKS_UNSERVED(
+            Scope.POOL, "Nobody serves blocks {blocks} of {model} ({reason})", "sahkar worker"),
+    BLOCKS_AT_ONE_WORKER(
+            Scope.POOL,
+            "One worker alone serves blocks {blocks} of {model}: if it goes, the model does",
+            "sahkar worker, on one more machine"),
+    MODEL_FAILING(
+            "Model {model} failed on every route: {reason}",
+            "check the model file and publish an intact copy; if it is intact, restart the worker named"),
+    WORKER_RESTLESS(
+            "Worker {worker} comes and goes: it came {times} times in the last hour",
+            "see logs/worker.log in its data folder, and its network"),
+    WORKER_UNREACHABLE(
+            Scope.POOL,
+            "Nobody from outside reaches this machine's worker at {address}",
+            "open that port, or start it with --advertise HOST"),
+    WORKER_RELAYED(
+            WORKER_UNREACHABLE.what + "; each token makes a detour", WORKER_UNREACHABLE.mend),
+    WORKER_AT_LOOPBACK(
+            "This machine's worker listens at {address}, where others do not reach it; each token makes a detour",
+            "start it with --listen ADDRESS:7400, at an address of this machine that others reach"),
+    MEMORY_PROMISED(
+            "This machine's worker promises {promised_bytes} of memory, and the machine has {memory_bytes}",
+            "start it anew with a smaller --memory, or without"),
+    COORDINATOR_VERSION(
+            "Coordinator {coordinator} runs sahkar {version}, and this is {own_version}",
+            "install the newer one on both, one node after the other"),
+    WORKER_VERSION(
+            "{workers} sahkar {version}, and this is {own_version}",
+            "install the newer one there, one node after the other"),
+    BACKUP_OLD(
+            "The newest backup is of {day}",
+            "sahkar coordinator backup FILE; see --backup for one each day"),
+    BACKUP_MISSING("There is no backup", BACKUP_OLD.mend);
+
+    private final Scope where;
+    private final String what;
+    private final String mend;
+
+    FindingType(String what, String mend) {
+        this(Scope.MACHINE, what, mend);
+    }
+
+    FindingType(Scope where, String what, String mend) {
+        this.where = where;
+        this.what = what;
+        this.mend = mend;
+    }
+
+    /** For programs, such as {@code disk_full}. */
+    String code() {
+        return name().toLowerCase(Locale.ROOT);
+    }
+
+    Scope where() {
+        return where;
+    }
+
+    /** What is wrong, in a sentence without a full stop. */
+    String what() {
+        return what;
+    }
+
+    /** What mends it, most often a command. */
+    String mend() {
+        return mend;
+    }
+}

@@ -1,0 +1,71 @@
+package coop.sahkar.deploy.cli;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.deploy.terminal.Progress;
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.SpanMessage;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+
+/** Waits for the blocks of a model to be served, and shows how many are. */
+final class ModelReadiness {
+    private static final int POLL_MILLIS = 250;
+
+    private ModelReadiness() {}
+
+    /**
+     * Waits until workers serve every block. Keeps waiting while no coordinator answers, and prints
+     * what it waits for.
+     *
+     * @throws CommandFailure if the model is withdrawn meanwhile
+     */
+    static void untilServed(
+            List<CoordinatorAddress> coordinators, Transport transport, String modelId)
+            throws InterruptedException {
+        try (Progress bar = Progress.of("Blocks served by workers", 1)) {
+            WaitReport report = new WaitReport();
+            long start = System.nanoTime();
+            while (true) {
+                String reason;
+                try {
+                    ModelCoverage model =
+                            coverage(PoolCalls.status(coordinators, transport), modelId);
+                    int missing = missing(model);
+                    bar.at(model.getBlockCount() - missing, model.getBlockCount());
+                    if (missing == 0) {
+                        return;
+                    }
+                    reason = model.getExplanation();
+                } catch (CommandFailure failure) {
+                    if (failure.exitCode() == ExitCode.MODEL_NOT_FOUND) {
+                        throw failure;
+                    }
+                    reason = String.valueOf(failure.getMessage());
+                }
+                long elapsedMillis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - start);
+                report.line(reason, elapsedMillis).ifPresent(bar::remark);
+                TimeUnit.MILLISECONDS.sleep(POLL_MILLIS);
+            }
+        }
+    }
+
+    private static ModelCoverage coverage(PoolStatus status, String modelId) {
+        return status.getModelsList().stream()
+                .filter(model -> model.getModelId().equals(modelId))
+                .findFirst()
+                .orElseThrow(() ->
+                        new CommandFailure(
+                                ExitCode.MODEL_NOT_FOUND,
+                                modelId + " was withdrawn from the pool."));
+    }
+
+    private static int missing(ModelCoverage model) {
+        return model.getMissingList().stream().mapToInt(ModelReadiness::length).sum();
+    }
+
+    private static int length(SpanMessage span) {
+        return span.getEnd() - span.getFirst();
+    }
+}

@@ -1,0 +1,20 @@
+package coop.sahkar.deploy.cli;
+
+import java.nio.file.Path;
+import org.jspecify.annotations.Nullable;
+import picocli.CommandLine.Option;
+
+/** Which pool a command speaks to that keeps nothing itself. */
+final class PoolDataOptions extends PoolOptions {
+    @Option(
+            names = "--data",
+            paramLabel = "DIR",
+            description =
+                    "Data folder of this machine's coordinator or worker, which says where the pool is, and has a certificate and an operator's key. Default: ~/.local/share/sahkar.")
+    private @Nullable Path folder;
+
+    @Override
+    @Nullable Path data() {
+        return folder;
+    }
+}

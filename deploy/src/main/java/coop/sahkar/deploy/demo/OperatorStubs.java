@@ -1,0 +1,32 @@
+package coop.sahkar.deploy.demo;
+
+import coop.sahkar.proto.v1.AccountsGrpc;
+import coop.sahkar.proto.v1.AccountsGrpc.AccountsBlockingStub;
+import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
+import io.grpc.stub.MetadataUtils;
+import java.util.concurrent.TimeUnit;
+
+/** How operators ask a coordinator. */
+public final class OperatorStubs {
+    private static final int TIMEOUT_SECONDS = 15;
+    private static final Metadata.Key<String> AUTHORIZATION =
+            Metadata.Key.of("authorization", Metadata.ASCII_STRING_MARSHALLER);
+
+    private OperatorStubs() {}
+
+    /**
+     * Calls over a channel, for the next seconds.
+     *
+     * @param secret of an operator's key; empty to show none
+     */
+    public static AccountsBlockingStub over(ManagedChannel channel, String secret) {
+        Metadata headers = new Metadata();
+        if (!secret.isEmpty()) {
+            headers.put(AUTHORIZATION, "Bearer " + secret);
+        }
+        return AccountsGrpc.newBlockingStub(channel)
+                .withInterceptors(MetadataUtils.newAttachHeadersInterceptor(headers))
+                .withDeadlineAfter(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+    }
+}

@@ -1,0 +1,89 @@
+package coop.sahkar.deploy.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.client.CoordinatorAddress;
+import coop.sahkar.testing.TestDefaults;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
+import java.util.Map;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class ConnectionDiagnosisTest {
+    @AutoClose private final ClosedPorts closed = new ClosedPorts();
+
+    @ParameterizedTest
+    @CsvSource({
+        "NO_SUCH_MACHINE, false, '', no machine is called",
+        "NOTHING_LISTENS, false, '', nothing listens there",
+        "SILENCE, true, '', firewall",
+        "STRANGER, true, '', something else listens",
+        "ENCRYPTED, false, '', speaks encrypted only",
+        "ENCRYPTED, true, '', running but not ready",
+        "ENCRYPTED, true, no leader, 'answers, but cannot do this now: no leader.'",
+        "OPEN, true, '', speaks unencrypted",
+        "OPEN, false, '', try again",
+        "OPEN, false, no leader, 'answers, but cannot do this now: no leader.'",
+        "OPEN_WITHOUT_MAJORITY, false, '', reaches no majority",
+        "OPEN_WITHOUT_MAJORITY, false, no majority in 8 s, no majority in 8 s"
+    })
+    void eachCauseIsNamed(AddressProbe who, boolean encrypted, String itsWords, String named) {
+        CoordinatorAddress at = new CoordinatorAddress("pool.example", 7311);
+        assertThat(ConnectionDiagnosis.sentence(at, who, encrypted, itsWords))
+                .contains(named, "pool.example:7311")
+                .endsWith(".");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "'HTTP/1.1 200 OK\r\n', OPEN",
+        "'HTTP/1.1 503 Service Unavailable\r\n', OPEN_WITHOUT_MAJORITY",
+        "'220 mail.example ready\r\n', STRANGER",
+        "'', STRANGER"
+    })
+    void whoListensIsToldByWhatItSays(String says, AddressProbe who) throws IOException {
+        try (ServerSocket listener = new ServerSocket(0, 5, InetAddress.getLoopbackAddress())) {
+            Thread.ofPlatform().daemon().start(() -> answer(listener, says));
+            assertThat(AddressProbe.at(at(listener.getLocalPort()), TestDefaults.TIME))
+                    .isEqualTo(who);
+        }
+    }
+
+    private static void answer(ServerSocket listener, String says) {
+        while (!listener.isClosed()) {
+            try (Socket caller = listener.accept()) {
+                caller.getInputStream().readNBytes(10);
+                caller.getOutputStream().write(says.getBytes(StandardCharsets.US_ASCII));
+                caller.shutdownOutput();
+                caller.getInputStream().readAllBytes();
+            } catch (IOException expected) {
+                // The probe resets a connection without reading all of it, or the test has ended.
+            }
+        }
+    }
+
+    @Test
+    void whereNothingListensEveryCommandSaysSo() {
+        int port = closed.port();
+        assertThat(AddressProbe.at(at(port))).isEqualTo(AddressProbe.NOTHING_LISTENS);
+        for (String command :
+                new String[] {"status", "models", "keys", "policy", "ledger", "workers", "usage"}) {
+            Inside.Run run = Inside.run(Map.of(), command, "-c", "127.0.0.1:" + port);
+            assertThat(run.exitCode()).as(command).isEqualTo(ExitCode.UNREACHABLE);
+            assertThat(run.err())
+                    .as(command)
+                    .contains("127.0.0.1:" + port + ": nothing listens there")
+                    .hasLineCount(1);
+        }
+    }
+
+    private static CoordinatorAddress at(int port) {
+        return new CoordinatorAddress("127.0.0.1", port);
+    }
+}

@@ -1,0 +1,83 @@
+package coop.sahkar.deploy.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.v1.ModelCoverage;
+import coop.sahkar.proto.v1.PoolStatus;
+import coop.sahkar.proto.v1.ShardReport;
+import coop.sahkar.proto.v1.ShardState;
+import coop.sahkar.proto.v1.SpanMessage;
+import coop.sahkar.proto.v1.WorkerHello;
+import coop.sahkar.proto.v1.WorkerStatus;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+
+class LayerCoverageTest {
+    private static final ShardState SERVING = ShardState.SHARD_STATE_SERVING;
+
+    @Test
+    void tellsWhatWouldBeMissingWithoutAWorker() {
+        PoolStatus.Builder pool = pool(6);
+        pool.addWorkers(worker("a", true, 0, 4, SERVING));
+        pool.addWorkers(worker("b", true, 2, 6, SERVING));
+        pool.addWorkers(worker("c", true, 0, 6, ShardState.SHARD_STATE_LOADING));
+        pool.addWorkers(worker("d", false, 0, 6, SERVING));
+        LayerCoverage holders = new LayerCoverage(pool.build());
+        assertThat(holders.onlyAt("a")).asString().isEqualTo("[blocks 0-1 of tiny]");
+        assertThat(holders.onlyAt("b")).asString().isEqualTo("[blocks 4-5 of tiny]");
+        assertThat(holders.onlyAt("c")).isEmpty();
+        assertThat(holders.single()).asString().isEqualTo("[blocks 0-1, 4-5 of tiny]");
+        assertThat(holders.missing()).isEmpty();
+    }
+
+    @Test
+    void tellsWhatIsMissing() {
+        PoolStatus.Builder pool = pool(3);
+        assertThat(new LayerCoverage(pool.build()).missing())
+                .asString()
+                .isEqualTo("[blocks 0-2 of tiny]");
+        pool.addWorkers(worker("a", true, 0, 2, SERVING));
+        assertThat(new LayerCoverage(pool.build()).missing())
+                .asString()
+                .isEqualTo("[blocks 2 of tiny]");
+    }
+
+    @Test
+    void aDrainSaysWhatWouldBeMissingAndWhatIs() {
+        PoolStatus alone = pool(6).addWorkers(worker("a", true, 0, 6, SERVING)).build();
+        PoolStatus both = alone.toBuilder().addWorkers(worker("b", true, 0, 4, SERVING)).build();
+        PoolStatus left = pool(6).addWorkers(worker("b", true, 0, 4, SERVING)).build();
+        assertThat(DrainCommand.only(both, "b")).isEmpty();
+        assertThat(DrainCommand.only(both, "a").orElseThrow()).contains("blocks 4-5 of tiny");
+        assertThat(DrainCommand.left(Optional.of(both), Optional.of(alone), "b"))
+                .isEqualTo("It has left");
+        assertThat(DrainCommand.left(Optional.of(both), Optional.of(left), "a"))
+                .startsWith("It has left, and nobody serves blocks 4-5 of tiny now");
+        assertThat(DrainCommand.left(Optional.of(both), Optional.of(both), "a"))
+                .as("its end is not noticed yet")
+                .contains("blocks 4-5 of tiny");
+        assertThat(DrainCommand.left(Optional.of(left), Optional.of(left), "c"))
+                .as("missing before, too")
+                .isEqualTo("It has left");
+        assertThat(DrainCommand.left(Optional.of(both), Optional.empty(), "a"))
+                .contains("no coordinator answers");
+    }
+
+    private static PoolStatus.Builder pool(int blocks) {
+        return PoolStatus.newBuilder()
+                .addModels(ModelCoverage.newBuilder().setModelId("tiny@1").setBlockCount(blocks));
+    }
+
+    private static WorkerStatus worker(
+            String id, boolean here, int first, int end, ShardState state) {
+        return WorkerStatus.newBuilder()
+                .setHello(WorkerHello.newBuilder().setWorkerId(id))
+                .setPresent(here)
+                .addShards(
+                        ShardReport.newBuilder()
+                                .setModelId("tiny@1")
+                                .setState(state)
+                                .setSpan(SpanMessage.newBuilder().setFirst(first).setEnd(end)))
+                .build();
+    }
+}

@@ -1,0 +1,75 @@
+package coop.sahkar.deploy.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class SavedAddressesTest {
+    private static final Endpoint USUAL = new Endpoint("127.0.0.1", 7311);
+    private static final Endpoint LAN = new Endpoint("10.0.0.1", 7400);
+
+    @TempDir private Path data = Path.of("");
+
+    @Test
+    void aNodeListensWhereItDidWhenNobodySaysOtherwise() {
+        assertThat(SavedAddresses.of(data, null, List.of(), USUAL).listen()).isEqualTo(USUAL);
+        SavedAddresses.of(data, LAN, List.of("pool.example:7311"), USUAL).at(7400).write(data);
+
+        SavedAddresses again = SavedAddresses.of(data, null, List.of(), USUAL);
+        assertThat(again.listen()).isEqualTo(LAN);
+        assertThat(again.advertised()).containsExactly("pool.example:7311");
+        assertThat(again.recalled()).isTrue();
+    }
+
+    @Test
+    void readsTheAddressesOfReleasedFormat2() {
+        Path released = Path.of("src/test/resources/released/2/data");
+        assertThat(SavedAddresses.read(released.resolve("coordinator")))
+                .contains(new SavedAddresses(new Endpoint("127.0.0.1", 7511), List.of(), true));
+        assertThat(SavedAddresses.read(released.resolve("worker")))
+                .contains(new SavedAddresses(new Endpoint("127.0.0.1", 0), List.of(), true));
+    }
+
+    @Test
+    void whatIsSaidGoesBeforeWhatWas() {
+        SavedAddresses.of(data, LAN, List.of("pool.example:7311"), USUAL).write(data);
+        assertThat(SavedAddresses.of(data, LAN, List.of(), USUAL).advertised())
+                .containsExactly("pool.example:7311");
+        assertThat(SavedAddresses.of(data, null, List.of("other:1"), USUAL).advertised())
+                .containsExactly("other:1");
+        Endpoint moved = new Endpoint("::1", 7400);
+        SavedAddresses elsewhere = SavedAddresses.of(data, moved, List.of(), USUAL);
+        assertThat(elsewhere.advertised()).as("told of another address").isEmpty();
+        elsewhere.write(data);
+        assertThat(SavedAddresses.of(data, null, List.of(), USUAL).listen()).isEqualTo(moved);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "listen=", "listen=here", "advertise=pool.example:1", "\\u00"})
+    void aFileThatSaysNothingIsNamed(String content) throws IOException {
+        Path file = Files.writeString(data.resolve("addresses"), content);
+        assertThatThrownBy(() -> SavedAddresses.of(data, null, List.of(), USUAL))
+                .isInstanceOf(CommandFailure.class)
+                .hasMessageContainingAll(file.toString(), "--listen");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"coordinator", "worker"})
+    void leaveToListenUnencryptedIsNotKept(String command) throws IOException {
+        Path folder = Files.createDirectory(data.resolve(command));
+        new SavedAddresses(new Endpoint("0.0.0.0", 7400), List.of(), false).write(folder);
+        Inside.Run run = Inside.run(Map.of(), command, "--data", data.toString());
+        assertThat(run.exitCode()).isEqualTo(ExitCode.USAGE);
+        assertThat(run.err())
+                .contains("0.0.0.0:7400", "last start", "--expose-without-encryption", "127.0.0.1");
+    }
+}

@@ -1,0 +1,31 @@
+package coop.sahkar.deploy.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.worker.agent.RelayMode;
+import coop.sahkar.worker.agent.WorkerDescriptor;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class WorkerConsoleTest {
+    private final List<String> lines = new ArrayList<>();
+    private final WorkerConsole screen = new WorkerConsole(false, lines::add);
+
+    /** A forwarded port is no help to a worker that listens to its own machine only. */
+    @Test
+    void aDonorHearsHowOthersWouldComeDirectly() {
+        screen.ready(self("127.0.0.1:40112"));
+        screen.relayed("127.0.0.1:7311", "nobody answers at 127.0.0.1:40112");
+        assertThat(lines.getLast())
+                .endsWith("That is slower; with --listen 127.0.0.1:7400 they may come directly");
+        screen.ready(self("home.example:7400"));
+        screen.relayed("127.0.0.1:7311", "nobody answers at home.example:7400");
+        assertThat(lines.getLast())
+                .endsWith("That is slower; --advertise and a forwarded port help");
+    }
+
+    private static WorkerDescriptor self(String endpoint) {
+        return new WorkerDescriptor("w", endpoint, "1.0", "", 1, 1, 1, RelayMode.AUTO, "");
+    }
+}

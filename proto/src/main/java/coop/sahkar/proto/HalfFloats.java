@@ -1,0 +1,85 @@
+package coop.sahkar.proto;
+
+import java.lang.invoke.MethodHandle;
+import java.lang.invoke.MethodHandles;
+import java.lang.invoke.MethodType;
+
+/**
+ * Floats of 16 bits. From Java 20 on they are Java's own, which processors convert many at a time;
+ * this module also runs on 17, where they are computed here.
+ */
+final class HalfFloats {
+    private static final MethodHandle NARROW = find("floatToFloat16", short.class, float.class);
+    private static final MethodHandle WIDEN = find("float16ToFloat", float.class, short.class);
+
+    private static final int MANTISSA_BITS = 10;
+    private static final int HIDDEN_BIT = 1 << MANTISSA_BITS;
+    private static final int EXPONENT_BIAS = 15;
+    private static final int INFINITY = 0x7c00;
+    private static final int SIGN = 0x8000;
+
+    private HalfFloats() {}
+
+    private static MethodHandle find(String name, Class<?> to, Class<?> from) {
+        MethodType type = MethodType.methodType(to, from);
+        try {
+            return MethodHandles.lookup().findStatic(Float.class, name, type);
+        } catch (ReflectiveOperationException olderJava) {
+            try {
+                return MethodHandles.lookup().findStatic(HalfFloats.class, name, type);
+            } catch (ReflectiveOperationException e) {
+                throw new IllegalStateException(name + " is missing", e);
+            }
+        }
+    }
+
+    static void narrow(float[] wide, short[] narrow, int count) {
+        try {
+            for (int i = 0; i < count; i++) {
+                narrow[i] = (short) NARROW.invokeExact(wide[i]);
+            }
+        } catch (Throwable e) {
+            throw new IllegalStateException("a conversion that cannot fail failed", e);
+        }
+    }
+
+    static void widen(short[] narrow, float[] wide, int count) {
+        try {
+            for (int i = 0; i < count; i++) {
+                wide[i] = (float) WIDEN.invokeExact(narrow[i]);
+            }
+        } catch (Throwable e) {
+            throw new IllegalStateException("a conversion that cannot fail failed", e);
+        }
+    }
+
+    /** Rounds to the nearest, ties to even, as Java's own does. */
+    static short floatToFloat16(float value) {
+        int sign = Float.floatToRawIntBits(value) >>> 16 & SIGN;
+        if (Float.isNaN(value)) {
+            return (short) (sign | INFINITY | HIDDEN_BIT >> 1);
+        }
+        double size = Math.abs((double) value);
+        int exponent = Math.max(Math.getExponent(size), 1 - EXPONENT_BIAS);
+        if (exponent > EXPONENT_BIAS) {
+            return (short) (sign | INFINITY);
+        }
+        // What rounding carries out of the mantissa arrives in the exponent, as it must.
+        int mantissa = (int) Math.rint(Math.scalb(size, MANTISSA_BITS - exponent));
+        return (short) (sign | ((exponent + EXPONENT_BIAS - 1) << MANTISSA_BITS) + mantissa);
+    }
+
+    static float float16ToFloat(short value) {
+        int exponent = value >> MANTISSA_BITS & 0x1f;
+        int mantissa = value & HIDDEN_BIT - 1;
+        float size;
+        if (exponent == 0x1f) {
+            size = mantissa == 0 ? Float.POSITIVE_INFINITY : Float.NaN;
+        } else if (exponent == 0) {
+            size = Math.scalb((float) mantissa, 1 - EXPONENT_BIAS - MANTISSA_BITS);
+        } else {
+            size = Math.scalb(HIDDEN_BIT + mantissa, exponent - EXPONENT_BIAS - MANTISSA_BITS);
+        }
+        return (value & SIGN) == 0 ? size : -size;
+    }
+}

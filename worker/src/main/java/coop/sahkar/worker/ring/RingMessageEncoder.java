@@ -1,0 +1,254 @@
+package coop.sahkar.worker.ring;
+
+import com.google.protobuf.UnsafeByteOperations;
+import coop.sahkar.proto.HiddenCodec;
+import coop.sahkar.proto.SessionId;
+import coop.sahkar.proto.Tickets;
+import coop.sahkar.proto.Wire;
+import coop.sahkar.proto.v1.CloseSession;
+import coop.sahkar.proto.v1.Frame;
+import coop.sahkar.proto.v1.Frames;
+import coop.sahkar.proto.v1.KvPart;
+import coop.sahkar.proto.v1.KvWanted;
+import coop.sahkar.proto.v1.NeedFrom;
+import coop.sahkar.proto.v1.OpenSession;
+import coop.sahkar.proto.v1.Probe;
+import coop.sahkar.proto.v1.ProbeAnswer;
+import coop.sahkar.proto.v1.Progress;
+import coop.sahkar.proto.v1.RingMessage;
+import coop.sahkar.proto.v1.SessionFailed;
+import coop.sahkar.proto.v1.StageLeaving;
+import coop.sahkar.proto.v1.Token;
+import coop.sahkar.proto.v1.TokenChance;
+import coop.sahkar.proto.v1.Tokens;
+import coop.sahkar.worker.engine.StageMessage;
+
+/** Writes stage messages as the wire has them. Hidden states are wrapped, not copied. */
+final class RingMessageEncoder {
+    private static final int ENVELOPE_BYTES = 64;
+    private static final int CHANCE_BYTES = 32;
+
+    private RingMessageEncoder() {}
+
+    /** The message for a link whose frames travel in {@code codec}. */
+    static RingMessage toWire(AddressedMessage message, HiddenCodec codec) {
+        return toWire(message.message(), codec).setFirstBlock(message.firstBlock()).build();
+    }
+
+    private static RingMessage.Builder toWire(StageMessage message, HiddenCodec codec) {
+        RingMessage.Builder wire = RingMessage.newBuilder();
+        switch (message) {
+            case StageMessage.Open open -> wire.setOpen(open(open));
+            case StageMessage.Frames frames -> wire.setFrames(frames(frames, codec));
+            case StageMessage.Tokens tokens -> wire.setTokens(tokens(tokens));
+            case StageMessage.Progress p ->
+                    wire.setProgress(
+                            Progress.newBuilder()
+                                    .setSessionHigh(p.session().high())
+                                    .setSessionLow(p.session().low())
+                                    .setEpoch(p.epoch())
+                                    .setPosition(p.position()));
+            case StageMessage.ResendRequest n ->
+                    wire.setNeedFrom(
+                            NeedFrom.newBuilder()
+                                    .setSessionHigh(n.session().high())
+                                    .setSessionLow(n.session().low())
+                                    .setEpoch(n.epoch())
+                                    .setPosition(n.position()));
+            case StageMessage.Close c ->
+                    wire.setClose(
+                            CloseSession.newBuilder()
+                                    .setSessionHigh(c.session().high())
+                                    .setSessionLow(c.session().low())
+                                    .setEpoch(c.epoch())
+                                    .setRestMillis(c.restMillis())
+                                    .setHereOnly(c.hereOnly()));
+            case StageMessage.Leaving l ->
+                    wire.setLeaving(
+                            StageLeaving.newBuilder()
+                                    .setSessionHigh(l.session().high())
+                                    .setSessionLow(l.session().low())
+                                    .setEpoch(l.epoch()));
+            case StageMessage.Failed f -> wire.setFailed(failed(f));
+            case StageMessage.Probe p -> wire.setProbe(probe(p));
+            case StageMessage.KvRequest w -> wire.setKvWanted(kvWanted(w));
+            case StageMessage.KvChunk p -> wire.setKvPart(kvPart(p));
+            case StageMessage.ProbeResponse a -> wire.setProbeAnswer(probeAnswer(a));
+        }
+        return wire;
+    }
+
+    /** About how many bytes a message keeps in memory while it waits. */
+    static long queuedBytes(StageMessage message) {
+        return switch (message) {
+            case StageMessage.Frames frames -> {
+                long bytes = 0;
+                for (StageMessage.Frame frame : frames.frames()) {
+                    bytes +=
+                            frame.hidden().remaining()
+                                    + (long) frame.tokens().length * Integer.BYTES
+                                    + ENVELOPE_BYTES;
+                }
+                yield bytes;
+            }
+            case StageMessage.Open open ->
+                    open.ticket().bytes().length
+                            + open.sampling().grammar().length()
+                            + (long) ENVELOPE_BYTES;
+            case StageMessage.KvRequest wanted ->
+                    wanted.ticket().bytes().length + (long) ENVELOPE_BYTES;
+            case StageMessage.KvChunk part ->
+                    part.part().remaining()
+                            + (long) part.tokens().length * Integer.BYTES
+                            + ENVELOPE_BYTES;
+            case StageMessage.Probe probe -> probe.ticket().bytes().length + (long) ENVELOPE_BYTES;
+            case StageMessage.Tokens tokens -> {
+                long bytes = 0;
+                for (StageMessage.Token token : tokens.tokens()) {
+                    bytes += ENVELOPE_BYTES + (long) token.chances().size() * CHANCE_BYTES;
+                    bytes += (long) token.embedding().size() * Float.BYTES;
+                }
+                yield bytes;
+            }
+            case StageMessage.Progress _,
+                    StageMessage.ResendRequest _,
+                    StageMessage.Close _,
+                    StageMessage.Failed _,
+                    StageMessage.Leaving _,
+                    StageMessage.ProbeResponse _ ->
+                    ENVELOPE_BYTES;
+        };
+    }
+
+    private static OpenSession open(StageMessage.Open open) {
+        OpenSession.Builder wire = OpenSession.newBuilder();
+        if (open.before() != null) {
+            wire.setBefore(Tickets.toWire(open.before()));
+        }
+        CachedPrefixAdapter.write(open.keep(), wire);
+        return wire.setTicket(Tickets.toWire(open.ticket()))
+                .setStage(open.stage())
+                .setSampling(SamplingAdapter.toWire(open.sampling()))
+                .build();
+    }
+
+    private static KvWanted kvWanted(StageMessage.KvRequest wanted) {
+        return KvWanted.newBuilder()
+                .setTicket(Tickets.toWire(wanted.ticket()))
+                .setStage(wanted.stage())
+                .setTurn(wanted.turn())
+                .setPositions(wanted.positions())
+                .setFormat(wanted.format())
+                .setOffset(wanted.offset())
+                .build();
+    }
+
+    private static KvPart kvPart(StageMessage.KvChunk part) {
+        KvPart.Builder wire =
+                KvPart.newBuilder()
+                        .setSessionHigh(part.session().high())
+                        .setSessionLow(part.session().low())
+                        .setEpoch(part.epoch())
+                        .setPositions(part.positions())
+                        .setBytes(part.bytes())
+                        .setOffset(part.offset())
+                        .setPart(UnsafeByteOperations.unsafeWrap(part.part()));
+        for (int token : part.tokens()) {
+            wire.addTokens(token);
+        }
+        return wire.build();
+    }
+
+    private static Probe probe(StageMessage.Probe probe) {
+        return Probe.newBuilder()
+                .setTicket(Tickets.toWire(probe.ticket()))
+                .setStage(probe.stage())
+                .setRound(probe.round())
+                .build();
+    }
+
+    private static ProbeAnswer probeAnswer(StageMessage.ProbeResponse answer) {
+        return ProbeAnswer.newBuilder()
+                .setSessionHigh(answer.session().high())
+                .setSessionLow(answer.session().low())
+                .setEpoch(answer.epoch())
+                .setStage(answer.stage())
+                .setRound(answer.round())
+                .setOpen(answer.open())
+                .setHeld(answer.held())
+                .setQueued(answer.queued())
+                .setFlowing(answer.flowing())
+                .setSent(answer.sent())
+                .setBatchMicros(answer.batchMicros())
+                .setUsualMicros(answer.usualMicros())
+                .setComputing(answer.computing())
+                .build();
+    }
+
+    private static Frames frames(StageMessage.Frames frames, HiddenCodec codec) {
+        Frames.Builder wire = Frames.newBuilder();
+        for (StageMessage.Frame frame : frames.frames()) {
+            wire.addFrames(frame(frame.encodedFor(codec)));
+        }
+        return wire.build();
+    }
+
+    private static Frame.Builder frame(StageMessage.Frame frame) {
+        Frame.Builder wire =
+                Frame.newBuilder()
+                        .setSessionHigh(frame.session().high())
+                        .setSessionLow(frame.session().low())
+                        .setEpoch(frame.epoch())
+                        .setFirstPosition(frame.firstPosition())
+                        .setWantToken(frame.wantToken())
+                        .setCodec(Wire.toWire(frame.codec()))
+                        .setComputedMicros(frame.computedMicros())
+                        .setDrafts(frame.drafts())
+                        .setHidden(UnsafeByteOperations.unsafeWrap(frame.hidden()));
+        for (int token : frame.tokens()) {
+            wire.addTokens(token);
+        }
+        for (int token : frame.cameTrue()) {
+            wire.addCameTrue(token);
+        }
+        return wire;
+    }
+
+    private static TokenChance chance(coop.sahkar.worker.engine.TokenLogprob chance) {
+        return TokenChance.newBuilder()
+                .setToken(chance.token())
+                .setLogProbability(chance.logProbability())
+                .build();
+    }
+
+    private static Tokens tokens(StageMessage.Tokens tokens) {
+        Tokens.Builder wire = Tokens.newBuilder();
+        for (StageMessage.Token token : tokens.tokens()) {
+            SessionId session = token.session();
+            wire.addTokens(
+                    Token.newBuilder()
+                            .setSessionHigh(session.high())
+                            .setSessionLow(session.low())
+                            .setEpoch(token.epoch())
+                            .setPosition(token.position())
+                            .setToken(token.token())
+                            .setComputedMicros(token.computedMicros())
+                            .addAllEmbedding(token.embedding())
+                            .addAllChances(
+                                    token.chances().stream()
+                                            .map(RingMessageEncoder::chance)
+                                            .toList()));
+        }
+        return wire.build();
+    }
+
+    private static SessionFailed failed(StageMessage.Failed failed) {
+        return SessionFailed.newBuilder()
+                .setSessionHigh(failed.session().high())
+                .setSessionLow(failed.session().low())
+                .setEpoch(failed.epoch())
+                .setProblem(Wire.toWire(failed.problem()))
+                .setWorkerId(failed.workerId())
+                .build();
+    }
+}

@@ -1,0 +1,68 @@
+package coop.sahkar.worker.engine;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.RouteStage;
+import coop.sahkar.worker.engine.StageMessage.Frame;
+import coop.sahkar.worker.engine.StageMessage.Frames;
+import coop.sahkar.worker.engine.StageMessage.Tokens;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** Answers that repeat themselves take fewer trips round the ring, and say the same. */
+class UnverifiedDraftsTest {
+    private static final int TOKENS = 100;
+    private static final int ODD = 1;
+
+    private final List<RouteStage> route = Routes.even(3);
+
+    private RingSimulation played(int mostDrafts, int session) {
+        BatchPolicy policy = new BatchPolicy(8, 4, 2, 4, mostDrafts);
+        RingSimulation ring =
+                new RingSimulation(5, EngineLimits.DEFAULT, policy).with(route, 2000, 10);
+        int[] prompt = Routes.prompt(20, session);
+        RecordingSink sink = new RecordingSink();
+        ring.start(
+                Routes.start(
+                        Routes.ticket(session, 1, route, 200),
+                        session,
+                        prompt,
+                        new int[0],
+                        TOKENS,
+                        sink));
+        ring.settle();
+        assertThat(sink.problem).isNull();
+        assertThat(sink.tokens).isEqualTo(Routes.expected(prompt, session, TOKENS));
+        GenerationRingTest.assertAllFree(ring);
+        return ring;
+    }
+
+    private static long trips(RingSimulation ring) {
+        return ring.sent.stream().filter(Tokens.class::isInstance).count();
+    }
+
+    @Test
+    void aRefrainComesRoundInFewerTrips() {
+        RingSimulation with = played(7, ODD);
+        StageStats head = with.worker(route.getFirst().workerId()).stats();
+        assertThat(head.drafts()).isPositive();
+        assertThat(head.draftsRight()).isPositive().isLessThanOrEqualTo(head.drafts());
+        assertThat(trips(with)).isLessThan(trips(played(0, ODD)) * 4 / 5);
+    }
+
+    @Test
+    void aTextWithoutRepetitionHasNone() {
+        RingSimulation ring = played(7, 2);
+        assertThat(ring.worker(route.getFirst().workerId()).stats().drafts()).isZero();
+    }
+
+    @Test
+    void noFrameHasMoreThanIsAllowed() {
+        assertThat(played(3, ODD).sent)
+                .filteredOn(Frames.class::isInstance)
+                .flatExtracting(message -> ((Frames) message).frames())
+                .extracting(Frame::drafts)
+                .allMatch(drafts -> drafts <= 3)
+                .anyMatch(drafts -> drafts > 0);
+    }
+}

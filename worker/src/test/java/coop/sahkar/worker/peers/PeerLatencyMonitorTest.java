@@ -1,0 +1,66 @@
+package coop.sahkar.worker.peers;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import coop.sahkar.proto.tls.Transport;
+import coop.sahkar.testing.ManualTime;
+import coop.sahkar.testing.TestDefaults;
+import io.grpc.Server;
+import io.grpc.netty.shaded.io.grpc.netty.NettyServerBuilder;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.SortedMap;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Test;
+
+/** Over real sockets. */
+class PeerLatencyMonitorTest {
+    private static final int FIRST_ROUND_MILLIS = 200;
+    private static final int OFTEN_MILLIS = 1_000;
+    private final Map<String, SortedMap<String, Integer>> told = new ConcurrentHashMap<>();
+
+    @Test
+    void measuresPeersAndNoticesThoseThatAreGone() throws Exception {
+        int maxMicros = (int) TimeUnit.SECONDS.toMicros(TestDefaults.HANG_SECONDS);
+        Server peer = serve("there");
+        PingTarget there = new PingTarget("there", "127.0.0.1:" + peer.getPort());
+        PingTarget other = new PingTarget("else", "127.0.0.1:" + peer.getPort());
+        PingTarget wrong = new PingTarget("wrong", "no endpoint");
+        try (ManualTime time = new ManualTime(ManualTime.START, TestDefaults.TIMEOUT_FACTOR);
+                PeerLatencyMonitor meter =
+                        new PeerLatencyMonitor(told::put, Transport.OPEN, time)) {
+            meter.wanted("c", List.of(there, other, wrong), OFTEN_MILLIS);
+            time.awaitScheduled(1);
+            // A peer is unreachable after three failed rounds.
+
+            time.advance(Duration.ofMillis(FIRST_ROUND_MILLIS + 2 * OFTEN_MILLIS));
+            assertThat(told.remove("c"))
+                    .containsEntry("else", PeerLatencyTable.UNREACHABLE)
+                    .containsEntry("wrong", PeerLatencyTable.UNREACHABLE)
+                    .hasEntrySatisfying(
+                            "there", micros -> assertThat(micros).isBetween(1, maxMicros));
+
+            peer.shutdownNow().awaitTermination();
+            time.advance(Duration.ofMillis(3 * OFTEN_MILLIS - 1));
+            assertThat(told.get("c"))
+                    .containsKey("there")
+                    .doesNotContainEntry("there", PeerLatencyTable.UNREACHABLE);
+            time.advance(Duration.ofMillis(1));
+            assertThat(told.get("c")).containsEntry("there", PeerLatencyTable.UNREACHABLE);
+        } finally {
+            peer.shutdownNow();
+        }
+    }
+
+    private static Server serve(String workerId) throws Exception {
+        return NettyServerBuilder.forAddress(
+                        new InetSocketAddress(InetAddress.getLoopbackAddress(), 0))
+                .addService(new PingService(workerId))
+                .build()
+                .start();
+    }
+}
